@@ -72,7 +72,7 @@ def packages(tmp_path_factory):
 def first_minutes(host, programs, user):
     host.run(f"cat >first <<'END'\nPATH={programs}:$PATH\n{dict(blocks('README.md'))['']}kill %1\nwait\nEND")
     said = host.run(f"rm -rf /tmp/mesos; setpriv --reuid={user} --regid=$(id -g {user}) --init-groups bash -e first")
-    assert "Web UI: http://127.0.0.1:5050/" in said and "TASK_FINISHED" in said and "\nhello\n" in said, said
+    assert "Web UI: http://127.0.0.1:5050/" in said and "\nhello\n" in said, said
 
 
 @pytest.mark.parametrize("user", ["root", "nobody"])

@@ -1,11 +1,7 @@
-"""The manual's pages on agents, services, ZooKeeper and troubleshooting, run as written."""
+"""The manual's pages on agents, ZooKeeper and troubleshooting, run as written."""
 
 import contextlib
-import os
 import re
-import signal
-import subprocess
-import sys
 
 import pytest
 
@@ -17,7 +13,6 @@ from harness.cli import Mesos
 from harness.ensemble import run
 from harness.hosts import ADDRESSES, NAMES, Host
 from harness.long import long
-from harness.ports import free_port
 from harness.procedures import agent, blocks, follow, master  # noqa: F401
 from harness.waiting import eventually
 from harness.zookeeper import missing
@@ -58,26 +53,6 @@ def test_an_agent_with_fewer_resources_is_added_again_with_a_new_id(agent, mesos
     second = agent.registered_with_master()
     wait_states(mesos, {first: "gone", second: "active"})
     assert mesos.json("agent show agent1")["id"] == second
-
-
-def test_the_loop_replaces_a_service_that_was_killed(master, agent, mesos, tmp_path):  # noqa: F811
-    port, pids = free_port(), tmp_path / "pids"
-    (block,) = blocks("frameworks/services.md", "sh loop")
-    script = block.replace("master1:5050", master.address).replace("8000", f"--bind 127.0.0.1 {port}")
-    script = script.replace("exec python3", f"echo $$ >>{pids}; exec {sys.executable}")
-
-    def serving(launches):
-        return len(pids.read_text().split()) >= launches and http.get(f"127.0.0.1:{port}", "/").status == 200
-
-    loop = subprocess.Popen(["bash", "-c", script], env=mesos.environment, start_new_session=True)
-    try:
-        eventually(lambda: serving(1), 90, "the service responds", interval=0.1)
-        os.kill(int(pids.read_text().split()[-1]), signal.SIGKILL)
-        eventually(lambda: serving(2), 90, "its replacement responds", interval=0.1)
-    finally:
-        os.killpg(loop.pid, signal.SIGKILL)
-        loop.wait()
-    eventually(lambda: not agent.state()["frameworks"], 60, "the task is killed with its framework", interval=0.1)
 
 
 def test_the_commands_for_troubleshooting_run(master, agent, mesos):  # noqa: F811

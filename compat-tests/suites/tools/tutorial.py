@@ -1,0 +1,93 @@
+"""The tutorial, typed into one shell as written, on a machine without a network. A local registry stands in for Docker Hub."""
+
+import contextlib
+import ctypes
+import re
+import subprocess
+import tarfile
+
+import pytest
+
+from formats.machine import NEW_NETWORK, own_network
+from harness import http, plain_image
+from harness.cluster import BIN_DIR, REPOSITORY, Cluster
+from harness.hosts import ENVIRONMENT, Host
+from harness.scripted_registry import Registry, layer, special
+from harness.waiting import eventually
+
+pytestmark = [
+    pytest.mark.ours_only("the manual is ours"),
+    pytest.mark.needs("mesos", "mesos-local", "mesos-agent", *Cluster.HELPERS),
+    pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not())),
+]
+
+
+class Reader:
+    def __init__(self, shell, output):
+        self.shell = shell
+        self.output = output
+        self.blocks = re.findall(r"^```sh (\w+)\n(.*?)^```", (REPOSITORY / "docs/tutorial.md").read_text(), re.M | re.S)
+
+    def enter(self, label, until="", meanwhile=lambda: None):
+        """Types the next block, and returns what is printed until it has ended and `until` has appeared."""
+        found, script = self.blocks.pop(0)
+        assert found == label
+        start = len(self.output.read_text())
+        print(f"{script}echo END OF {label}", file=self.shell.stdin, flush=True)
+
+        def printed():
+            assert self.shell.poll() is None, f"a command failed in:\n{script}"
+            meanwhile()
+            text = self.output.read_text()[start:]
+            return f"END OF {label}" in text and until in text and text
+
+        return eventually(printed, 180, label, interval=0.2)
+
+    def serving(self):
+        """How many of the logged addresses return the page."""
+        count = 0
+        for port in set(re.findall(r"is starting on \S+:(\d+)", self.output.read_text())):
+            with contextlib.suppress(OSError, EOFError):
+                count += http.get(f"127.0.0.1:{port}", "/").text == f"hello from port {port}\n"
+        return count
+
+
+@pytest.fixture
+def reader(tmp_path):
+    with own_network(), contextlib.ExitStack() as stack:
+        host = Host("master1", shared=[BIN_DIR])
+        stack.callback(host.remove)
+        # The reader has tried the README's cluster without root.
+        host.run("rm -rf /tmp/mesos /tmp/mesos-0 /tmp/mesos-agent2; install -d -o nobody /tmp/mesos /tmp/mesos/work")
+        with open(f"/proc/{host.pid}/ns/net") as network:
+            assert ctypes.CDLL(None).setns(network.fileno(), NEW_NETWORK) == 0
+        registry = stack.enter_context(Registry())
+        links = b"".join(special(f"bin/{name}", tarfile.SYMTYPE, linkname="sh") for name in ("ls", "httpd"))
+        registry.publish("busybox", registry.manifest(links + layer({"only-in-the-image": b""})))
+        environment = ENVIRONMENT | {"PATH": f"{BIN_DIR.resolve()}:{ENVIRONMENT['PATH']}", "MESOS_DOCKER_REGISTRY": f"http://{registry.address}"}
+        output = tmp_path / "output"
+        with output.open("a") as file:
+            shell = subprocess.Popen([*host.enter, "bash", "-e"], env=environment, stdin=subprocess.PIPE, stdout=file, stderr=file, text=True)
+        yield Reader(shell, output)
+        print(output.read_text())
+    shell.communicate()
+
+
+def test_the_tutorial_leads_to_three_replicas_and_a_drain_without_an_outage(reader):
+    reader.enter("cluster")
+    assert "hello" in reader.enter("task").splitlines()
+    failure = reader.enter("failure")
+    assert "DB_URL is not set\nexit status 3\n" in failure and "TASK_FAILED" in failure
+    image = reader.enter("image")
+    assert "hello from the image" in image and "only-in-the-image" in image and "rootfs" not in image
+    reader.enter("agent")
+    service = reader.enter("service", until="3/3 healthy")
+    assert "healthy on localhost:" in service and "healthy on agent2.localhost:" in service
+    assert reader.serving() == 3
+    assert "web." in reader.enter("inspect")
+    samples = []
+    assert "was killed by a drain" in reader.enter("drain", meanwhile=lambda: samples.append(reader.serving()))
+    assert min(samples) >= 1 and samples[-1] == 3
+    reader.enter("cleanup", until="Service web was torn down")
+    eventually(lambda: reader.serving() == 0)
+    assert reader.blocks == []
