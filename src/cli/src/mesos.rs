@@ -17,6 +17,7 @@ mod copy;
 mod doctor;
 mod drain;
 mod events;
+mod executor_log;
 pub(crate) mod explain;
 mod files;
 mod forgotten;

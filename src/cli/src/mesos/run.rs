@@ -15,7 +15,6 @@
 
 mod arguments;
 mod backoff;
-mod executor_log;
 mod job;
 mod messages;
 mod placement;

@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::io::{IsTerminal as _, stdout};
 
 use super::cluster::Cluster;
+use super::executor_log::Filter;
 use super::files::{Extent, Remote, Route, Sink};
 use super::model::Task;
 use super::output::note;
@@ -13,8 +14,6 @@ const LAST_LINES: usize = 15;
 const LAST_BYTES: u64 = 8192;
 /// How many of Mesos's lines `--tail` looks past.
 const MOST_SKIPPED_LINES: usize = 200;
-/// Output without a line break is passed on in pieces of this size.
-const LONGEST_LINE: usize = 1 << 16;
 
 /// What `task logs` prints.
 #[derive(Clone, PartialEq, Eq)]
@@ -137,10 +136,16 @@ async fn copy_own_lines(
     if let Some(wanted) = extent.tail {
         extent.tail = Some(tail_with_own_lines(stderr, wanted).await?);
     }
-    let mut filter = OwnLines::default();
-    stderr
-        .copy(extent, ended, &mut |bytes| sink(&filter.add(bytes)))
-        .await?;
+    let mut filter = Filter::default();
+    let mut write = |bytes: &[u8]| {
+        sink(&filter.push(bytes))?;
+        let is_progress_bar = bytes.contains(&b'\r');
+        if is_progress_bar {
+            sink(&filter.flush_progress())?;
+        }
+        Ok(())
+    };
+    stderr.copy(extent, ended, &mut write).await?;
     sink(&filter.finish())
 }
 
@@ -156,47 +161,16 @@ async fn tail_with_own_lines(stderr: &Remote, wanted: usize) -> Result<usize, Fa
         Ok(())
     };
     stderr.copy(extent, async || true, &mut keep).await?;
-    let mut own = 0;
-    let mut all = 0;
-    for line in String::from_utf8_lossy(&end).lines().rev() {
-        if own == wanted {
-            break;
-        }
-        all += 1;
-        own += usize::from(!is_routine_line(line));
-    }
-    Ok(all)
-}
-
-/// Removes Mesos's routine lines from a task's stderr, however the bytes arrive.
-#[derive(Default)]
-pub struct OwnLines {
-    unfinished: Vec<u8>,
-}
-
-impl OwnLines {
-    /// Returns what can be printed now. A progress bar ends its lines with a carriage return.
-    pub fn add(&mut self, bytes: &[u8]) -> Vec<u8> {
-        let ends_line = |byte: &u8| matches!(byte, b'\n' | b'\r');
-        let mut output = Vec::new();
-        for piece in bytes.split_inclusive(ends_line) {
-            self.unfinished.extend(piece);
-            if piece.last().is_some_and(ends_line) || self.unfinished.len() >= LONGEST_LINE {
-                output.extend(self.finish());
-            }
-        }
-        output
-    }
-
-    /// Returns the last line if it has no line break.
-    pub fn finish(&mut self) -> Vec<u8> {
-        let line = std::mem::take(&mut self.unfinished);
-        if is_routine_line(&String::from_utf8_lossy(&line)) {
-            Vec::new()
-        } else {
-            line
+    let mut filter = Filter::default();
+    let lines: Vec<&[u8]> = end.split_inclusive(|byte| *byte == b'\n').collect();
+    let mut own = Vec::new();
+    for (index, line) in lines.iter().enumerate() {
+        if !filter.push(line).is_empty() || !filter.flush_progress().is_empty() {
+            own.push(index);
         }
     }
+    let first = own.get(own.len().saturating_sub(wanted));
+    Ok(first.map_or(0, |first| lines.len() - first))
 }
 
 /// The last lines of stderr, without Mesos's routine ones.
@@ -208,59 +182,10 @@ pub async fn end_of_stderr(
     let file = sandbox::open(cluster, task, "stderr", route).await?;
     let start = file.size().await?.saturating_sub(LAST_BYTES);
     let end = file.read(start, LAST_BYTES).await?;
-    let end = String::from_utf8_lossy(&end);
-    let lines: Vec<_> = end.lines().filter(|line| !is_routine_line(line)).collect();
+    let mut filter = Filter::default();
+    let mut own = filter.push(&end);
+    own.extend(filter.finish());
+    let text = String::from_utf8_lossy(&own);
+    let lines: Vec<_> = text.lines().collect();
     Ok(lines[lines.len().saturating_sub(LAST_LINES)..].join("\n"))
-}
-
-/// Whether Mesos's own programs log this line when all is well. The web UI's `output.js` has the same rule.
-fn is_routine_line(line: &str) -> bool {
-    const LAUNCHER: [&str; 5] = [
-        "Marked '/' as rslave",
-        "Changing root to /",
-        "Preparing rootfs at '",
-        "Executing pre-exec command '",
-        "Overwriting environment variable '",
-    ];
-    const SOURCES: [&str; 6] = [
-        "exec.cpp",
-        "executor.cpp",
-        "default_executor.cpp",
-        "fetcher.cpp",
-        "logging.cpp",
-        "process.cpp",
-    ];
-    if LAUNCHER.iter().any(|start| line.starts_with(start)) {
-        return true;
-    }
-    let mut words = line.split_whitespace();
-    let date = words.next().and_then(|word| word.strip_prefix('I'));
-    let source = words
-        .nth(2)
-        .and_then(|word| word.strip_suffix(']')?.split(':').next());
-    date.is_some_and(|date| date.parse::<u32>().is_ok())
-        && source.is_some_and(|file| SOURCES.contains(&file) || file.ends_with(".rs"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_routine_lines_are_removed_however_the_bytes_arrive() {
-        let own = "I1231 10:00:00.000000 7 server.go:9] mine\nW1231 10:00:00.000000 7 exec.cpp:9] trouble\n10%\rend";
-        let file = format!(
-            "I1231 10:00:00.000000 7 exec.cpp:164] Version: 1.11.0\nMarked '/' as rslave\n{own}"
-        );
-        for size in 1..40 {
-            let mut filter = OwnLines::default();
-            let mut output: Vec<u8> = file
-                .as_bytes()
-                .chunks(size)
-                .flat_map(|piece| filter.add(piece))
-                .collect();
-            output.extend(filter.finish());
-            assert_eq!(output, own.as_bytes());
-        }
-    }
 }

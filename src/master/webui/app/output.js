@@ -4,8 +4,8 @@ import { followed, logView } from './pages/sandbox.js'
 import { part } from './sources.js'
 
 const FIRST_BYTES = 8000
-// The same rule as in cli/src/mesos/task_output.rs.
-const INFO = /^I\d+ +\S+ +\S+ +(?:(?:exec|executor|default_executor|fetcher|logging|process)\.cpp|\S+\.rs)(?::\d+)?\].*\n/gm
+// The same lines as in cli/src/mesos/executor_log.rs.
+const INFO = /I\d{4} [\d:.]{15} +\d+ (?:(?:exec|executor|default_executor|fetcher|checker_process|health_checker|logging|openssl|process)\.cpp|\w+\.rs):\d+\](?:.* process trees:\n\[(?: +|[^]*?\n)\]|.*)\n/g
 const LAUNCHER = /^(?:Marked '\/' as rslave|Changing root to \/|Preparing rootfs at '|Executing pre-exec command '|Overwriting environment variable ').*\n/gm
 
 function stream(agent, file, name) {

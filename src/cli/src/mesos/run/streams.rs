@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 
-use super::executor_log::Filter;
 use super::refresh_leader;
 use super::scheduler::Task;
 use super::session::Session;
 use crate::mesos::cluster::Cluster;
+use crate::mesos::executor_log::Filter;
 use crate::mesos::files::{Extent, Route};
 use crate::mesos::output::{note, print};
 use crate::mesos::{Failure, Kind, asynchronously, model, sandbox};

@@ -1,14 +1,16 @@
 //! Removes the routine lines of the executor and the launcher from a sandbox's `stderr`, which they share with the task.
 //!
-//! Warnings, errors and everything that is not recognized stay.
+//! Warnings, errors and everything that is not recognized stay. The web UI's `output.js` has similar rules.
 
 /// The start of a glog line of severity INFO, with `0` for any digit.
 const TIMESTAMP: &[u8] = b"I0000 00:00:00.000000 ";
 /// The thread ID, the file name and the line number fit into this many bytes.
 const MAX_SOURCE_LENGTH: usize = 48;
-const SOURCES: [&str; 7] = [
+const SOURCES: [&str; 9] = [
     "exec.cpp",
     "executor.cpp",
+    "default_executor.cpp",
+    "fetcher.cpp",
     "checker_process.cpp",
     "health_checker.cpp",
     "logging.cpp",
@@ -109,7 +111,7 @@ fn is_log_record(text: &[u8]) -> bool {
         .split_whitespace()
         .nth(1)
         .and_then(|word| word.split_once(':'));
-    position.is_some_and(|(file, _)| SOURCES.contains(&file))
+    position.is_some_and(|(file, _)| SOURCES.contains(&file) || file.ends_with(".rs"))
 }
 
 #[cfg(test)]
