@@ -1,4 +1,5 @@
 """--rate_limits: how many messages a second the master takes from frameworks of the scheduler driver, by principal."""
+import contextlib
 import json
 
 import pytest
@@ -104,3 +105,18 @@ def test_the_end_of_a_framework_waits_behind_its_messages(limited, pids):
     eventually(lambda: counts(master, "slow") == [2, 1], 5, "one waits")
     slow.peer.drop_connections()
     never(lambda: not http.get_json(master.address, "/frameworks")["frameworks"][-1]["connected"], 1.0, "a disconnection")
+
+
+def test_a_successor_does_not_wait_for_the_backlog_of_another_framework(limited, pids):
+    master = limited({"aggregate_default_qps": 2})
+    noisy = pids(master, principal="noisy")
+    old = pids(master, principal="service", failover_timeout=1000.0)
+    suppress(noisy, 500)
+    eventually(lambda: counts(master, "noisy")[0] == 500, what="the backlog has arrived")
+    suppress(old, 2)
+    eventually(lambda: counts(master, "service") == [2, 0], what="the calls wait behind it")
+    successor = PidScheduler(master.address)
+    successor.framework = old.framework
+    with contextlib.closing(successor):
+        successor.subscribe(force=True)
+        assert counts(master, "noisy")[1] < 500

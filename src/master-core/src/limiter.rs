@@ -33,11 +33,6 @@ impl<T: PartialEq> Limiter<T> {
         self.waiting.len() != before
     }
 
-    /// Withdraws all requests.
-    pub(crate) fn withdraw_all(&mut self) -> VecDeque<T> {
-        std::mem::take(&mut self.waiting)
-    }
-
     /// Whether a request waits.
     pub(crate) fn is_waiting(&self, item: &T) -> bool {
         self.waiting.contains(item)

@@ -2,7 +2,7 @@
 //! wait, and beyond a capacity the framework gets an error. Calls over HTTP are not limited (upstream:
 //! `BoundedRateLimiter` and `Master::consume` of src/master/master.cpp).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use proto::mesos::{FrameworkInfo, RateLimits};
@@ -44,11 +44,21 @@ pub(crate) enum Held {
 
 #[derive(Debug)]
 struct Queue {
-    limiter: Limiter<Arrival>,
+    /// Has one request for each arrival.
+    limiter: Limiter<()>,
+    /// By their numbers, which follow the order of arrival.
+    arrivals: BTreeMap<u64, Arrival>,
     capacity: u64,
     messages: u64,
-    /// The size of each sender's messages. No size is 0.
-    bytes: BTreeMap<Pid, usize>,
+    /// No backlog is empty.
+    backlogs: BTreeMap<Pid, Backlog>,
+}
+
+/// The messages of one sender.
+#[derive(Debug, Default)]
+struct Backlog {
+    numbers: VecDeque<u64>,
+    bytes: usize,
 }
 
 /// The limits, and what waits for its turn.
@@ -58,6 +68,8 @@ pub(crate) struct Throttle {
     of_principals: BTreeMap<String, Option<Queue>>,
     /// Shared by frameworks whose principal is not listed.
     shared: Option<Queue>,
+    /// The drivers whose successors wait for their messages. They get the next permits, at the usual rate.
+    pub(crate) predecessors: Vec<Pid>,
 }
 
 impl Queue {
@@ -65,26 +77,35 @@ impl Queue {
         const LONGEST: Duration = Duration::from_secs(365 * 24 * 3600);
         let period = Duration::try_from_secs_f64(1.0 / qps).unwrap_or(LONGEST).min(LONGEST);
         let limiter = Limiter::new(Some(RateLimit { permits: 1, period }));
-        Self { limiter, capacity: capacity.unwrap_or(MOST), messages: 0, bytes: BTreeMap::new() }
+        Self { limiter, capacity: capacity.unwrap_or(MOST), messages: 0, arrivals: BTreeMap::new(), backlogs: BTreeMap::new() }
     }
 
     fn push(&mut self, arrival: Arrival) {
+        let number = self.arrivals.last_key_value().map_or(0, |(last, _)| last + 1);
         if let Arrival::Message { from, message, .. } = &arrival {
             self.messages += 1;
-            *self.bytes.entry(from.clone()).or_default() += 1 + message.body.len();
+            let backlog = self.backlogs.entry(from.clone()).or_default();
+            backlog.numbers.push_back(number);
+            backlog.bytes += message.body.len();
         }
-        self.limiter.ask(arrival);
+        self.arrivals.insert(number, arrival);
+        self.limiter.ask(());
     }
 
-    fn grant(&mut self, now: Instant) -> Option<Arrival> {
-        let arrival = self.limiter.grant(now)?;
+    fn grant(&mut self, now: Instant, predecessors: &[Pid]) -> Option<Arrival> {
+        self.limiter.grant(now)?;
+        // The shortest backlog goes first, so that one takeover does not wait for a flood before another.
+        let urgent = predecessors.iter().filter_map(|pid| self.backlogs.get(pid)).min_by_key(|backlog| backlog.numbers.len());
+        let number = *urgent.and_then(|backlog| backlog.numbers.front()).or(self.arrivals.keys().next())?;
+        let arrival = self.arrivals.remove(&number)?;
         if let Arrival::Message { from, message, .. } = &arrival
-            && let Some(bytes) = self.bytes.get_mut(from)
+            && let Some(backlog) = self.backlogs.get_mut(from)
         {
             self.messages -= 1;
-            *bytes -= 1 + message.body.len();
-            if *bytes == 0 {
-                self.bytes.remove(from);
+            backlog.bytes -= message.body.len();
+            backlog.numbers.pop_front();
+            if backlog.numbers.is_empty() {
+                self.backlogs.remove(from);
             }
         }
         Some(arrival)
@@ -97,6 +118,7 @@ impl Throttle {
         Self {
             of_principals: limits.limits.iter().map(|l| (l.principal.clone(), queue(l.qps, l.capacity))).collect(),
             shared: queue(limits.aggregate_default_qps, limits.aggregate_default_capacity),
+            predecessors: Vec::new(),
         }
     }
 
@@ -121,12 +143,13 @@ impl Throttle {
 
     /// The next arrival whose turn it is.
     pub(crate) fn grant(&mut self, now: Instant) -> Option<Arrival> {
-        self.queues().find_map(|queue| queue.grant(now))
+        let mut queues = self.of_principals.values_mut().flatten().chain(&mut self.shared);
+        queues.find_map(|queue| queue.grant(now, &self.predecessors))
     }
 
     pub(crate) fn has_messages_of(&self, source: &Source) -> bool {
         let mut queues = self.of_principals.values().flatten().chain(&self.shared);
-        matches!(source, Source::Process(pid) if queues.any(|queue| queue.bytes.contains_key(pid)))
+        matches!(source, Source::Process(pid) if queues.any(|queue| queue.backlogs.contains_key(pid)))
     }
 
     /// When the next arrival has its turn.
@@ -143,15 +166,15 @@ impl Master {
 
     /// The drivers whose messages must stay in the inbox, because so much of theirs waits for `--rate_limits`.
     pub(crate) fn throttled_sources(&self) -> impl Iterator<Item = Source> {
-        let senders = self.throttle.of_principals.values().flatten().chain(&self.throttle.shared).flat_map(|queue| &queue.bytes);
-        senders.filter(|(_, bytes)| **bytes > MOST_BYTES).map(|(pid, _)| Source::Process(pid.clone()))
+        let senders = self.throttle.of_principals.values().flatten().chain(&self.throttle.shared).flat_map(|queue| &queue.backlogs);
+        senders.filter(|(_, backlog)| backlog.bytes > MOST_BYTES).map(|(pid, _)| Source::Process(pid.clone()))
     }
 
     /// What waits goes on waiting under the new limits, in its order and whatever their capacities.
     pub(crate) fn update_rate_limits(&mut self, limits: RateLimits) {
         let mut old = std::mem::replace(&mut self.throttle, Throttle::new(&limits));
         self.config.rate_limits = limits;
-        for arrival in old.queues().flat_map(|queue| queue.limiter.withdraw_all()) {
+        for arrival in old.queues().flat_map(|queue| std::mem::take(&mut queue.arrivals).into_values()) {
             let (Arrival::Message { from, .. } | Arrival::Exited(from)) = &arrival;
             let sender = self.framework_pids.get(from).and_then(|id| self.state.frameworks.get(id));
             match self.throttle.queue_of(sender.and_then(|sender| sender.info.principal.as_deref())) {

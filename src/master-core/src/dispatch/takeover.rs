@@ -7,8 +7,8 @@
 //! ```
 //!
 //! The two are different sources, and some of the predecessor's calls may still be on its connections when the SUBSCRIBE is queued. So
-//! the shell reports the cut separately. The SUBSCRIBE waits for the calls before it, also through `--rate_limits`. The calls behind
-//! it and the failover timeout wait for the SUBSCRIBE.
+//! the shell reports the cut separately. The SUBSCRIBE waits for the calls before it, also through `--rate_limits`, where they pass
+//! those of other frameworks. The calls behind it and the failover timeout wait for the SUBSCRIBE.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -118,6 +118,7 @@ impl Master {
             *first = from.min(*first);
         };
         self.taken_over.clear();
+        self.throttle.predecessors.clear();
         for Queued {
             takeover,
             number,
@@ -129,6 +130,9 @@ impl Master {
             if let Some(predecessor) = &takeover.predecessor {
                 // A scheduler is often replaced because it hangs.
                 slow_readers.remove(predecessor);
+                if let Source::Process(pid) = predecessor {
+                    self.throttle.predecessors.push(pid.clone());
+                }
                 if let (true, Some(cut)) = (is_first, *cut) {
                     hold(predecessor, cut);
                 }
