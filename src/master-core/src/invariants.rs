@@ -22,6 +22,7 @@ pub fn check(master: &Master) -> Check {
     for framework in state.frameworks.values() {
         check_framework(master, framework).map_err(|text| format!("framework {}: {text}", framework.id))?;
     }
+    master.launches.check(state)?;
     check_offers(master)?;
     check_inverse_offers(master)?;
     let mut operation_ids = crate::state::OperationIds::default();
@@ -97,16 +98,10 @@ fn check_agent(master: &Master, agent: &Agent) -> Check {
     for (id, held) in held(agent) {
         add(&mut used, id.clone(), &held);
     }
-    for (id, task, resources) in agent.killed_strays() {
-        ensure(state.frameworks.contains_key(id), || format!("stray task {task} of unknown framework {id}"))?;
-        ensure(!agent.has_task(id, task), || format!("task {task} is live and stray"))?;
+    for ((id, _), resources) in master.launches.strays(&agent.id) {
         add(&mut used, id.clone(), resources);
     }
     same("used", &used, &agent.used_resources)?;
-    for (id, killed) in &agent.killed_tasks {
-        let known = |task| agent.tasks.get(id).is_some_and(|tasks| tasks.contains(task));
-        ensure(killed.iter().all(known), || format!("kills of unknown tasks of {id}"))?;
-    }
     check_allocation(master, agent, used)
 }
 
@@ -173,7 +168,7 @@ fn check_framework(master: &Master, framework: &Framework) -> Check {
         for (_, held) in held(agent).filter(|(id, _)| **id == framework.id) {
             add(&mut used, agent.id.clone(), &held);
         }
-        for (_, _, resources) in agent.killed_strays().filter(|(id, _, _)| **id == framework.id) {
+        for (_, resources) in master.launches.strays(&agent.id).filter(|((id, _), _)| *id == framework.id) {
             add(&mut used, agent.id.clone(), resources);
         }
     }

@@ -39,6 +39,7 @@ mod delays;
 mod fields;
 mod frameworks;
 mod hints;
+mod launches;
 mod limiter;
 mod master;
 mod offers;

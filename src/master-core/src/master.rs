@@ -16,6 +16,7 @@ use crate::effect::{Effect, OperatorEvent, Response, Sender};
 use crate::event::Event;
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, ConnectionId, FrameworkId, ObserverId, OfferId, Pid, Principal, RequestId, TaskId, Ticket};
+use crate::launches::Launches;
 use crate::limiter::Limiter;
 use crate::offers::HoldOffers;
 use crate::message::{IncomingMessage, OutgoingMessage};
@@ -62,6 +63,7 @@ pub struct Master {
 
     /// Agents between two states; see [`PendingAgents`].
     pub(crate) pending: PendingAgents,
+    pub(crate) launches: Launches,
     pub(crate) observers: BTreeMap<ObserverId, Observer>,
     /// Registered agents by the process they are reached at: one, unless an agent lost its identity and
     /// its old one is not yet removed.
@@ -114,6 +116,7 @@ impl Master {
             hold_offers: None,
             next_observer: 1,
             pending: PendingAgents::default(),
+            launches: Launches::default(),
             observers: BTreeMap::new(),
             permission_requests: Default::default(),
             agent_pids: BTreeMap::new(),
@@ -324,7 +327,7 @@ impl Master {
                 Timer::RecoveredAgents(_) => self.recovered_agents_timeout(),
                 Timer::Offer(offer) => self.offer_timeout(offer),
                 Timer::InverseOffer(offer) => self.rescind_inverse_offer(&offer),
-                Timer::Question(task) => self.question_launch(&task),
+                Timer::Question(launch) => self.question_launch(*launch),
                 Timer::RegistryGc => self.collect_registry_garbage(),
             }
         }

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::ids::{AgentId, FrameworkId, OfferId, TaskId};
+use crate::ids::{AgentId, FrameworkId, OfferId};
+use crate::launches::LaunchId;
 use crate::time::Instant;
 
 /// What a timer is for.
@@ -26,7 +27,7 @@ pub(crate) enum Timer {
     /// The lifetime of a principal's permissions.
     Permissions(crate::Grantee),
     /// Ask an agent again about a launch that it may have ignored.
-    Question((FrameworkId, TaskId)),
+    Question(Box<(AgentId, LaunchId)>),
 }
 
 /// A set of timers in the order in which they are due.

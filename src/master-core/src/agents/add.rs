@@ -58,8 +58,6 @@ impl Master {
             resource_version: new.resource_version,
             resource_providers: OrdMap::new(),
             tasks: LiteMap::new(),
-            killed_tasks: LiteMap::new(),
-            strays: LiteMap::new(),
             executors: OrdMap::new(),
             operations: OrdMap::new(),
             absent_operations: Vec::new(),

@@ -50,12 +50,14 @@ impl Master {
         for task in tasks.filter_map(|task| framework.tasks.get(task)) {
             let update = self.update_for_task(task, &update);
             self.update_task(id, &task.id, &update);
+            self.launches.give_up_task(task);
             self.remove_task(id, &task.id, false);
             if framework.connected() {
                 self.forward_own(id, update);
             }
         }
         for executor in agent.executors.get(id).into_iter().flat_map(|executors| executors.keys()) {
+            self.launches.give_up_run(&agent.id, (id.clone(), executor.clone()));
             self.remove_executor(&agent.id, id, executor);
         }
     }

@@ -40,6 +40,7 @@ impl Master {
         for id in unreachable {
             if self.state.unreachable_agents.remove(id).is_some() {
                 self.forget_unreachable_tasks(id);
+                self.launches.forget_agent(id);
                 self.decisions.remove(id);
             }
         }

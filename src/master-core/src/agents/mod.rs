@@ -10,14 +10,12 @@
 
 mod add;
 mod applied;
-mod duplicates;
-mod earlier_tasks;
-mod executor_launches;
+mod conversions;
+mod decisions;
 mod executors;
 mod exited;
 mod gc;
 mod history;
-mod in_flight;
 pub(crate) mod observer;
 mod reconcile;
 mod recover;
@@ -29,7 +27,6 @@ mod reregistration;
 mod returned;
 mod senders;
 mod status_update;
-mod strays;
 mod successor;
 mod trouble;
 mod unreachable;
@@ -94,8 +91,6 @@ pub(crate) struct PendingAgents {
     pub(crate) marking_drained: BTreeSet<AgentId>,
     /// The latest operations whose final status a framework acknowledged. Their agents may not know that yet.
     pub(crate) acknowledged_operations: VecDeque<OperationUuid>,
-    earlier_tasks: earlier_tasks::EarlierTasks,
-    pub(crate) executor_launches: executor_launches::ExecutorLaunches,
 }
 
 /// What operators decided about an agent; it outlives the agent's registration.

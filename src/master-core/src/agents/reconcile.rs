@@ -2,24 +2,24 @@
 //! `reconcileKnownSlave`).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use proto::mesos::internal as m;
-use proto::mesos::{ExecutorInfo, TaskStatus, task_status};
+use proto::mesos::{TaskStatus, task_status};
 use record::warning;
 
-use super::reregister::executor_ids;
-use crate::ids::{AgentId, FrameworkId, TaskId};
+use crate::ids::{FrameworkId, TaskId};
+use crate::launches::Report;
 use crate::master::Master;
-use crate::state::{Agent, Task, is_terminal};
+use crate::state::{Agent, Task};
 
 impl Master {
     /// Asks the agent about tasks that it did not report, drops executors that it did not, and repeats
     /// kills and shutdowns that it may have missed.
-    pub(super) fn reconcile_known_agent(&mut self, id: &AgentId, tasks: &[Arc<Task>], executors: &[ExecutorInfo], launches_may_arrive: bool) {
+    pub(super) fn reconcile_known_agent(&mut self, report: &Report<'_>) {
+        let id = &report.agent.id;
         let Some(agent) = self.agent(id).cloned() else { return };
         let mut reported: BTreeMap<FrameworkId, BTreeSet<TaskId>> = BTreeMap::new();
-        for task in tasks {
+        for task in report.tasks {
             reported.entry(task.framework_id.clone()).or_default().insert(task.id.clone());
         }
         let reregistered = m::SlaveReregisteredMessage {
@@ -28,22 +28,11 @@ impl Master {
             connection: Some(self.agent_connection()),
         };
         self.send(&agent.pid, reregistered);
-        self.drop_unreported_executors(&agent, executors, launches_may_arrive.then_some(&reported));
-        for task in tasks.iter().filter(|task| !is_terminal(task.state)) {
-            let killed = agent.killed_tasks.get(&task.framework_id).is_some_and(|tasks| tasks.contains(&task.id));
-            if killed {
-                warning!(self, [id], "Killing task {} again on agent {id}", task.id);
-                let kill = m::KillTaskMessage {
-                    framework_id: task.framework_id.to_proto(),
-                    task_id: task.id.to_proto(),
-                    kill_policy: None,
-                };
-                self.send(&agent.pid, kill);
-            }
-        }
-        let with_executors = executors.iter().filter_map(|info| info.framework_id.as_ref().map(FrameworkId::from));
+        let decisions = self.launches.reconcile_listed(&self.state, report);
+        self.apply_decisions(id, decisions);
+        let with_executors = report.executors.iter().filter_map(|info| info.framework_id.as_ref().map(FrameworkId::from));
         let frameworks = reported.into_keys().chain(with_executors);
-        for framework in frameworks.filter(|id| self.state.completed_frameworks.contains(id)).collect::<BTreeSet<_>>() {
+        for framework in frameworks.filter(|id| self.launches.is_removed(&self.state, id)).collect::<BTreeSet<_>>() {
             warning!(self, [id, framework], "Agent {id} reregistered with completed framework {framework}");
             self.send(&agent.pid, m::ShutdownFrameworkMessage { framework_id: framework.to_proto() });
         }
@@ -101,22 +90,6 @@ impl Master {
             reason: Some(task_status::Reason::Reconciliation as i32),
             timestamp: Some(self.now.wall.as_secs_f64()),
             ..TaskStatus::default()
-        }
-    }
-
-    /// `tasks` are the reported ones, if others may still be on their way to the agent.
-    fn drop_unreported_executors(&mut self, agent: &Agent, executors: &[ExecutorInfo], tasks: Option<&BTreeMap<FrameworkId, BTreeSet<TaskId>>>) {
-        let reported = executor_ids(executors);
-        for (framework, executors) in &agent.executors {
-            for executor in executors.keys() {
-                let key = (agent.id.clone(), framework.clone(), executor.clone());
-                if reported.contains(&(framework.clone(), executor.clone())) {
-                    self.pending.executor_launches.mark_reported(&key);
-                } else if !tasks.is_some_and(|tasks| self.await_executor_launch(&key, tasks.get(framework))) {
-                    warning!(self, [executor, framework], "Executor '{executor}' of framework {framework} is unknown to agent {}", agent.id);
-                    self.remove_executor(&agent.id, framework, executor);
-                }
-            }
         }
     }
 }

@@ -74,6 +74,7 @@ impl Master {
             for task in tasks.iter().filter_map(|task| framework.tasks.get(task)) {
                 let update = self.update_for_task(task, &update);
                 self.update_task(framework_id, &task.id, &update);
+                self.launches.give_up_task(task);
                 self.remove_task(framework_id, &task.id, unreachable);
                 if framework.connected() {
                     self.forward_own(framework_id, update);
@@ -82,16 +83,20 @@ impl Master {
         }
         for (framework, executors) in &agent.executors {
             for executor in executors.keys() {
+                self.launches.give_up_run(id, (framework.clone(), executor.clone()));
                 self.remove_executor(id, framework, executor);
             }
         }
-        self.forget_strays(id, |_| true);
+        let decisions = self.launches.give_up_agent(id);
+        self.apply_decisions(id, decisions);
+        if !self.state.unreachable_agents.contains_key(id) {
+            self.launches.forget_agent(id);
+        }
         self.release_all(&agent);
         self.rescind_offers_of_agent(id);
         self.rescind_inverse_offers_of_agent(id);
         self.state.agents.remove(id);
         self.state.removed_agents.set(id.clone(), ());
-        self.pending.earlier_tasks.stop_expecting(id);
         self.observers.remove(&agent.observer);
         self.emit(crate::effect::Effect::StopObserving(agent.observer));
         self.remove_agent_pid(&agent.pid, id);

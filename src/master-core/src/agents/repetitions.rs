@@ -54,9 +54,7 @@ pub(super) fn agrees(
         .executors
         .iter()
         .flat_map(|(framework, all)| all.keys().map(move |id| (framework, id)));
-    agent.killed_tasks.is_empty()
-        && agent.strays.is_empty()
-        && agent.operations.is_empty()
+    agent.operations.is_empty()
         && listed_tasks.eq(tasks)
         && listed_executors.eq(executors.iter().map(|(framework, id)| (framework, id)))
 }
@@ -92,6 +90,7 @@ impl Master {
         agents.find(|agent| {
             agent.applied_report.as_ref().is_some_and(|report| {
                 report.digest == digest
+                    && !self.launches.awaits_end_on(&agent.id)
                     && report
                         .frameworks
                         .iter()

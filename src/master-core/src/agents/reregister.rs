@@ -11,6 +11,7 @@ use super::add::NewAgent;
 use super::reregistration::{Report, upgrade};
 use super::{Continuation, Reregistration, Returning};
 use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid, Principal};
+use crate::launches::Generation;
 use crate::master::Master;
 use crate::permissions::Registration;
 use crate::registry::RegistryOperation;
@@ -37,7 +38,8 @@ pub(super) fn executor_ids(executors: &[ExecutorInfo]) -> BTreeSet<(FrameworkId,
 }
 
 impl Master {
-    pub(crate) fn reregister_agent(&mut self, from: Pid, told: Reregistration, principal: Option<&Principal>) {
+    pub(crate) fn reregister_agent(&mut self, from: Pid, mut told: Reregistration, principal: Option<&Principal>) {
+        let arrived = *told.arrived.get_or_insert_with(|| self.launches.next_generation());
         if self.agent_lacks_permissions(principal) {
             return self.await_permissions(Registration::ReturningAgent(from, Box::new(told), principal.cloned()));
         }
@@ -76,7 +78,7 @@ impl Master {
         if self.refuse_gone(&from, &id) {
             return;
         }
-        match self.validated(told, &id, &from) {
+        match self.validated(told, arrived, &id, &from) {
             Err(text) => {
                 self.note_refusal(&from, None, "its registration is invalid");
                 warning!(
@@ -119,7 +121,7 @@ impl Master {
         }
     }
 
-    fn validated(&mut self, told: Report, id: &AgentId, from: &Pid) -> Result<(SlaveInfo, Returning), String> {
+    fn validated(&mut self, told: Report, arrived: Generation, id: &AgentId, from: &Pid) -> Result<(SlaveInfo, Returning), String> {
         let [tasks, completed_tasks] = self.read_tasks(&told, id)?;
         let mut message = told.message;
         validation::agent::validate_reregister(&message, &tasks)?;
@@ -137,7 +139,7 @@ impl Master {
             capabilities: AgentCapabilities::new(&message.agent_capabilities),
             resource_version: message.resource_version_uuid,
         };
-        Ok((message.slave, Returning { agent, digest: told.digest, tasks, completed_tasks, executors: message.executor_infos, frameworks: message.frameworks }))
+        Ok((message.slave, Returning { agent, arrived, digest: told.digest, tasks, completed_tasks, executors: message.executor_infos, frameworks: message.frameworks }))
     }
 
     /// An agent that was marked gone must end.

@@ -15,6 +15,7 @@ use super::add::NewAgent;
 use crate::Fields;
 use crate::IncomingMessage;
 use crate::ids::{AgentId, FrameworkId};
+use crate::launches::Generation;
 use crate::master::Master;
 use crate::state::{Task, roles_of};
 
@@ -29,6 +30,8 @@ pub struct Reregistration {
     body: Bytes,
     /// False for a [repetition](super::repetitions), whose body is rarely needed.
     is_checked: bool,
+    /// Set when the master first handles it.
+    pub(super) arrived: Option<Generation>,
 }
 
 impl Reregistration {
@@ -39,6 +42,7 @@ impl Reregistration {
             digest: Digest(hasher.finish()),
             body,
             is_checked: false,
+            arrived: None,
         }
     }
 
@@ -99,6 +103,7 @@ impl From<m::ReregisterSlaveMessage> for IncomingMessage {
 #[derive(Debug)]
 pub(crate) struct Returning {
     pub(super) agent: NewAgent,
+    pub(super) arrived: Generation,
     pub(super) digest: Digest,
     pub(super) tasks: Vec<Arc<Task>>,
     pub(super) completed_tasks: Vec<Arc<Task>>,

@@ -9,13 +9,13 @@ use proto::mesos::internal as m;
 use proto::mesos::{ExecutorInfo, FrameworkInfo, TaskState, task_status};
 use record::{info, warning};
 
-use super::duplicates::Duplicates;
 use super::reregister::executor_ids;
-use super::{AppliedReport, Returning, in_flight, repetitions};
+use super::{AppliedReport, Returning, conversions, repetitions};
 use crate::Resources;
 use crate::effect::Effect;
 use crate::frameworks::update_message;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid};
+use crate::launches::{Report, is_acknowledged};
 use crate::master::Master;
 use crate::records::ALLOCATOR;
 use crate::state::{Agent, AgentCapability, Origin, Task, add_to};
@@ -25,7 +25,7 @@ use crate::timers::Timer;
 impl Master {
     /// The registry has the agent: it enters the books with its tasks and executors.
     pub(super) fn readmitted(&mut self, back: Returning) {
-        let Returning { agent, digest, mut tasks, completed_tasks, executors, frameworks } = back;
+        let Returning { agent, digest, mut tasks, completed_tasks, executors, frameworks, .. } = back;
         let id = agent.id.clone();
         self.pending.reregistering.remove(&id);
         if self.refuse_gone(&agent.pid, &id) || self.agent(&id).is_some() {
@@ -38,12 +38,12 @@ impl Master {
         if recovered {
             tasks.iter_mut().for_each(|task| Arc::make_mut(task).origin = Origin::Recovered);
         }
-        let mut duplicates = Duplicates::default();
+        let mut superseding = Vec::new();
+        let mut refused = Vec::new();
         let reported = tasks.len();
-        tasks.retain(|task| self.adopt_task(task, &mut duplicates));
+        tasks.retain(|task| self.adopt_task(task, &mut superseding, &mut refused));
         agent.applied_report = (tasks.len() == reported).then(|| AppliedReport::new(digest, &frameworks));
-        let killed = self.killed_while_unreachable(&tasks);
-        self.announce_tasks(&id, if recovered { &duplicates.accepted } else { &tasks });
+        self.announce_tasks(&id, if recovered { &superseding } else { &tasks });
         self.forget_unreachable_tasks(&id);
         self.state.removed_agents.remove(&id);
         self.state.unreachable_agents.remove(&id);
@@ -53,7 +53,7 @@ impl Master {
         info!(self, [id, agent.pid], "Re-registered agent {agent} with {}", agent.total_resources);
         let agent = self.add_agent(agent, options);
         self.record_holders(&agent);
-        tasks.into_iter().for_each(|task| self.task_added(task));
+        tasks.iter().for_each(|task| self.task_added(task.clone()));
         for task in completed_tasks {
             if let Some(framework) = self.framework_mut(&task.framework_id) {
                 framework.completed_tasks.push(task);
@@ -62,12 +62,10 @@ impl Master {
         self.send_drain(&agent);
         self.note_registration(&id, &agent.pid.address);
         self.send_reregistered(&agent);
-        self.pending.earlier_tasks.expect_confirmation(&agent, self.now.wall);
+        self.launches.expect_confirmation(&agent);
         self.send_frameworks(&agent, &frameworks, &known);
-        self.send_deferred_kills(&killed);
-        for task in duplicates.refused.values() {
-            self.add_stray(&id, task);
-        }
+        let decisions = self.launches.readmit(&agent, &tasks, &refused);
+        self.apply_decisions(&id, decisions);
         self.remove_if_down(&id);
         self.check_drained_on_return(&agent);
     }
@@ -90,20 +88,36 @@ impl Master {
     }
 
     /// Enters a task with its framework if it can be taken over: that lives, and has no other task with a better claim to the ID.
-    fn adopt_task(&mut self, task: &Arc<Task>, duplicates: &mut Duplicates) -> bool {
+    /// If a task on another agent has its ID, it is also added to one of the two lists.
+    fn adopt_task(&mut self, task: &Arc<Task>, superseding: &mut Vec<Arc<Task>>, refused: &mut Vec<Arc<Task>>) -> bool {
         let Some(framework) = self.framework_mut(&task.framework_id) else { return false };
-        if in_flight::is_acknowledged(framework, task) {
+        if is_acknowledged(framework, task) {
             return false;
         }
         if task.state != TaskState::TaskUnreachable {
             let Some(present) = framework.tasks.insert(task.id.clone(), task.clone()) else { return true };
             framework.tasks.insert(present.id.clone(), present.clone());
             if present.agent_id != task.agent_id {
-                return self.settle_duplicate(task, &present, duplicates);
+                if !self.launches.supersedes(task, &present) {
+                    refused.push(task.clone());
+                    return false;
+                }
+                self.replace_task(&present, task);
+                superseding.push(task.clone());
+                return true;
             }
         }
         self.warn(format!("Ignoring task {} that an agent brings back: it cannot be there", task.id));
         false
+    }
+
+    fn replace_task(&mut self, present: &Task, returning: &Arc<Task>) {
+        let decisions = self.launches.supersede(&self.state, present);
+        self.unlist_task(present);
+        if let Some(framework) = self.framework_mut(&returning.framework_id) {
+            framework.tasks.insert(returning.id.clone(), returning.clone());
+        }
+        self.apply_decisions(&present.agent_id, decisions);
     }
 
     /// Enters tasks and executors in the agent's own books, and what they use in those of their frameworks.
@@ -166,7 +180,7 @@ impl Master {
     }
 
     fn is_completed(&self, info: &FrameworkInfo) -> bool {
-        info.id.as_ref().is_some_and(|id| self.state.completed_frameworks.contains(&FrameworkId::from(id)))
+        info.id.as_ref().is_some_and(|id| self.launches.is_removed(&self.state, &FrameworkId::from(id)))
     }
 
     fn known_frameworks(&self, infos: &[FrameworkInfo]) -> BTreeSet<FrameworkId> {
@@ -226,9 +240,9 @@ impl Master {
         };
         let was_connected = agent.connected;
         let provides = agent.capabilities.has(AgentCapability::ResourceProvider);
-        let same_version = in_flight::has_same_version(&agent, &told);
+        let same_version = conversions::has_same_version(&agent, &told);
         let uninterrupted = was_connected && same_version;
-        let provides = provides && !(uninterrupted && in_flight::awaits_conversion(&agent));
+        let provides = provides && !(uninterrupted && conversions::awaits_conversion(&agent));
         let recorded = agent.checkpointed_resources();
         let checkpointed = if provides { told.checkpointed } else { recorded.clone() };
         let total = match self.total_resources(&told.info, &checkpointed) {
@@ -261,21 +275,22 @@ impl Master {
             agent.reregistered_time = Some(wall);
         }
         self.allocator.update_agent(&id, told.options, Some(total));
-        self.pending.earlier_tasks.remember_reported(&agent, &back.tasks);
-        self.reconcile_known_agent(&id, &back.tasks, &back.executors, same_version && agent.pid == from);
+        let launches_may_arrive = same_version && agent.pid == from;
+        let report = Report { agent: &agent, tasks: &back.tasks, executors: &back.executors, arrived: back.arrived, was_connected, launches_may_arrive };
+        self.reconcile_known_agent(&report);
         self.reconnect_agent(&id);
         self.note_registration(&id, &from.address);
         let Some(agent) = self.agent(&id).cloned() else { return };
         if !was_connected {
-            self.pending.earlier_tasks.expect_confirmation(&agent, wall);
+            self.launches.expect_confirmation(&agent);
         }
         self.record_holders(&agent);
         self.send_drain(&agent);
         let known = self.known_frameworks(&back.frameworks);
         self.update_frameworks_of_agent(&from, &back.frameworks, &known);
         self.recover_frameworks(&back.frameworks);
-        self.find_strays(&id, &back.tasks, was_connected);
-        self.find_stray_executors(&id, &back.executors, was_connected);
+        let decisions = self.launches.reconcile_unlisted(&self.state, &report);
+        self.apply_decisions(&id, decisions);
         self.send_checkpointed_resources(&id);
         self.check_drained_on_return(&agent);
         if repetitions::agrees(&agent, &back.tasks, &executor_ids(&back.executors))

@@ -4,6 +4,7 @@ use proto::mesos::internal as m;
 use record::{info, warning, words};
 
 use crate::ids::{AgentId, FrameworkId, TaskId, names_a_process};
+use crate::launches::Subject;
 use crate::master::Master;
 
 impl Master {
@@ -29,8 +30,11 @@ impl Master {
         };
         let key = (FrameworkId::from(&update.framework_id), TaskId::from(&update.status.task_id));
         info!(self, [update], "Status update {} from agent {}", words::update(&update), self.agent_name(&agent));
-        if self.take_update_of_earlier_task(&agent, &key, &update) || self.take_stray_update(&agent, &key, &update) {
-            self.pending.earlier_tasks.remember_update(&agent, &update);
+        let (subject, decisions) = self.launches.take_update(&self.state, &agent, &key, &update);
+        if matches!(subject, Subject::Earlier | Subject::Stray) {
+            let which = if subject == Subject::Earlier { "an earlier task with that ID" } else { "a stray task" };
+            info!(self, [update], "Not forwarding status update {} of {which} on agent {agent}", words::update(&update));
+            self.apply_decisions(&agent, decisions);
             self.state.counters.invalid_status_updates += 1;
             return;
         }
@@ -39,8 +43,7 @@ impl Master {
         if connected {
             self.forward(&framework, update.clone(), pid);
         }
-        let known = self.agent(&agent).and_then(|agent| agent.tasks.get(&framework));
-        if !known.is_some_and(|tasks| tasks.contains(&task)) {
+        if subject == Subject::Unknown {
             warning!(
                 self,
                 [update],
@@ -49,15 +52,11 @@ impl Master {
                 self.agent_name(&agent)
             );
             self.record_task_end(&update);
-            self.pending.earlier_tasks.remember_update(&agent, &update);
-            self.shut_down_if_completed(&agent, &framework, &update);
+            self.apply_decisions(&agent, decisions);
             self.state.counters.invalid_status_updates += 1;
             return;
         }
-        if let Some(known) = self.framework(&framework).and_then(|framework| framework.tasks.get(&task)).cloned() {
-            self.kill_if_reported_over(&known, &update);
-            self.settle_executor_launch(&known, &update.status);
-        }
+        self.apply_decisions(&agent, decisions);
         self.update_task(&framework, &task, &update);
         if connected {
             self.state.counters.valid_status_updates += 1;

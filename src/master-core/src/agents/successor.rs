@@ -9,6 +9,7 @@ use proto::mesos::Uuid;
 use record::info;
 
 use crate::ids::AgentId;
+use crate::launches::is_launching;
 use crate::master::Master;
 use crate::time::Instant;
 
@@ -25,6 +26,31 @@ pub(super) struct Succession {
 }
 
 impl Master {
+    /// Whether a retried registration earned an agent this ID, and it then re-registered under its own. Such an agent
+    /// answers the pings for both. An ID under which a task has been reported is never taken for unused.
+    pub(super) fn is_unused_id(&self, id: &AgentId) -> bool {
+        let Some(agent) = self
+            .agent(id)
+            .filter(|agent| agent.connected && agent.reregistered_time.is_none())
+        else {
+            return false;
+        };
+        // Observers are numbered in the order in which their agents were added.
+        let same_address = self.agent_pids.get(&agent.pid).into_iter().flatten();
+        let superseded = same_address
+            .filter_map(|other| self.agent(other))
+            .filter(|other| other.connected && other.reregistered_time.is_some())
+            .any(|other| other.observer > agent.observer);
+        superseded
+            && agent.tasks.iter().all(|(framework, ids)| {
+                self.framework(framework).is_some_and(|framework| {
+                    ids.iter()
+                        .filter_map(|id| framework.tasks.get(id))
+                        .all(|task| is_launching(task))
+                })
+            })
+    }
+
     /// Whether a registration at this agent's address must be ignored for now. Disconnects the agent once its successor is certain.
     pub(super) fn doubts_successor(&mut self, id: &AgentId, version: Option<&Uuid>) -> bool {
         let other = self

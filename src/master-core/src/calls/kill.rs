@@ -13,12 +13,7 @@ impl Master {
         let task_id = TaskId::from(&call.task_id);
         info!(self, [id, task_id], "Processing KILL call for task '{task_id}' of framework {}", self.framework_name(id));
         let Some(task) = self.framework(id).and_then(|framework| framework.tasks.get(&task_id)).cloned() else {
-            warning!(
-                self,
-                [id, task_id, self.refusal("KILL", "unknown task")],
-                "Cannot kill task {task_id} of framework {} because it is unknown; performing reconciliation",
-                self.framework_name(id)
-            );
+            self.kill_unlisted(id, &task_id, call);
             let task = call::reconcile::Task { task_id: call.task_id.clone(), slave_id: call.slave_id.clone() };
             self.reconcile(id, &[task]);
             return;
@@ -34,8 +29,8 @@ impl Master {
             return;
         }
         self.note_kill(&task, call.kill_policy);
-        let Some(agent) = self.agent_mut(&task.agent_id) else { return };
-        agent.killed_tasks.entry(id.clone()).or_default().insert(task_id.clone());
+        self.launches.kill(&self.state, &task, call.kill_policy);
+        let Some(agent) = self.agent(&task.agent_id) else { return };
         if !agent.connected {
             warning!(
                 self,
@@ -60,5 +55,27 @@ impl Master {
             kill_policy: call.kill_policy,
         };
         self.send(&pid, message);
+    }
+
+    /// Remembers the call if the task is unreachable.
+    fn kill_unlisted(&mut self, id: &FrameworkId, task_id: &TaskId, call: &call::Kill) {
+        let task = self.state.unreachable_task(id, task_id);
+        let Some(task) = task.filter(|task| call.slave_id.as_ref().is_none_or(|agent| agent.value == task.agent_id.as_str())) else {
+            warning!(
+                self,
+                [id, task_id, self.refusal("KILL", "unknown task")],
+                "Cannot kill task {task_id} of framework {} because it is unknown; performing reconciliation",
+                self.framework_name(id)
+            );
+            return;
+        };
+        self.launches.kill(&self.state, task, call.kill_policy);
+        let agent = task.agent_id.clone();
+        warning!(
+            self,
+            [id, task_id, agent, self.accepted("KILL")],
+            "Cannot kill task {task_id} of framework {} because the agent {agent} is unreachable. Kill will be retried if the agent reregisters",
+            self.framework_name(id)
+        );
     }
 }

@@ -40,7 +40,7 @@ impl Master {
         let mut consumed = Resources::from_proto(&task.resources);
         if let Some(executor) = task.executor.as_ref().filter(|_| launch_executor) {
             self.add_executor(agent, id, executor);
-            self.pending.executor_launches.insert((agent.clone(), id.clone(), (&executor.executor_id).into()), std::slice::from_ref(task));
+            self.launches.start_run(agent, (id.clone(), (&executor.executor_id).into()), std::slice::from_ref(task));
             consumed += &Resources::from_proto(&executor.resources);
         }
         self.add_task(task, id, agent);
@@ -80,7 +80,7 @@ impl Master {
             let text = format!("Principal '{}' no authorized to {text}", framework.info.principal());
             (task_status::Reason::TaskUnauthorized, text)
         })?;
-        validation::task::validate(task, framework, agent, available).map_err(|text| (task_status::Reason::TaskInvalid, text))
+        validation::task::validate(task, framework, agent, &self.launches, available).map_err(|text| (task_status::Reason::TaskInvalid, text))
     }
 }
 

@@ -54,7 +54,7 @@ impl Master {
                 let task = &task.task_id.value;
                 Err(format!("Task '{task}' is invalid: Task has duplicate ID: {task}"))
             }
-            None => validation::group::validate(&task_group, &executor, framework, entry, &budget.remaining),
+            None => validation::group::validate(&task_group, &executor, framework, entry, &self.launches, &budget.remaining),
         };
         if let Err(text) = valid {
             let update = MasterUpdate::new(TaskState::TaskError, task_status::Reason::TaskGroupInvalid, text);
@@ -68,7 +68,7 @@ impl Master {
         let refines = entry.capabilities.has(AgentCapability::ReservationRefinement);
         if launch_executor {
             self.add_executor(agent, id, &executor);
-            self.pending.executor_launches.insert((agent.clone(), id.clone(), (&executor.executor_id).into()), &task_group.tasks);
+            self.launches.start_run(agent, (id.clone(), (&executor.executor_id).into()), &task_group.tasks);
             consumed += &Resources::from_proto(&executor.resources);
         }
         for task in &task_group.tasks {

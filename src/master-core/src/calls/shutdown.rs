@@ -10,7 +10,9 @@ use crate::master::Master;
 impl Master {
     pub(crate) fn shutdown_executor(&mut self, id: &FrameworkId, call: &call::Shutdown) {
         let agent = AgentId::from(&call.slave_id);
-        let Some(pid) = self.agent(&agent).map(|agent| agent.pid.clone()) else {
+        let is_remembered = self.launches.shut_down(&self.state, &agent, (id.clone(), (&call.executor_id).into()));
+        let pid = self.agent(&agent).map(|agent| agent.pid.clone());
+        if pid.is_none() && !is_remembered {
             warning!(
                 self,
                 [id, agent, call.executor_id, self.refusal("SHUTDOWN", "unknown agent")],
@@ -18,7 +20,7 @@ impl Master {
                 call.executor_id.value
             );
             return;
-        };
+        }
         info!(
             self,
             [id, agent, call.executor_id, self.accepted("SHUTDOWN")],
@@ -30,6 +32,8 @@ impl Master {
             executor_id: Some(call.executor_id.clone()),
             framework_id: Some(id.to_proto()),
         };
-        self.send(&pid, message);
+        if let Some(pid) = pid {
+            self.send(&pid, message);
+        }
     }
 }

@@ -52,10 +52,8 @@ impl Master {
             self.send(&pid, shutdown.clone());
         }
         self.end_tasks(id);
-        let with_strays = self.state.agents.values().filter(|agent| !agent.strays.is_empty());
-        for agent in with_strays.map(|agent| agent.id.clone()).collect::<Vec<_>>() {
-            self.forget_strays(&agent, |(framework, _)| framework == id);
-            self.check_drained(&agent);
+        for (agent, decisions) in self.launches.remove_framework(id) {
+            self.apply_decisions(&agent, decisions);
         }
         let Some(framework) = self.framework_mut(id) else { return };
         let (executors, roles) = (std::mem::take(&mut framework.executors), framework.roles.clone());

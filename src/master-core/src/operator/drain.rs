@@ -141,7 +141,7 @@ impl Master {
         let Some(agent) = self.agent(id) else { return };
         let Some(info) = agent.drain_info.filter(|info| info.state() == DrainState::Draining) else { return };
         let pending = &self.pending;
-        let busy = !agent.tasks.is_empty() || !agent.operations.is_empty() || agent.killed_strays().next().is_some();
+        let busy = !agent.tasks.is_empty() || !agent.operations.is_empty() || self.launches.strays(id).next().is_some();
         if busy || pending.marking_gone.contains(id) || pending.marking_drained.contains(id) {
             return;
         }

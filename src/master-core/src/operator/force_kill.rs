@@ -69,7 +69,6 @@ impl Master {
         };
         self.send(&pid, DestroyExecutor(target));
         // The kill ends a task that has no executor yet.
-        self.mark_killed(task);
         self.send_kill(
             task,
             Some(KillPolicy {

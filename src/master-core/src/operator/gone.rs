@@ -59,6 +59,7 @@ impl Master {
         self.state.recovered_agents.remove(id);
         if self.state.unreachable_agents.remove(id).is_some() {
             self.end_unreachable_tasks(id);
+            self.launches.forget_agent(id);
         }
         if let Some(agent) = self.agent(id).cloned() {
             self.send(&agent.pid, m::ShutdownMessage { message: Some(MESSAGE.to_owned()) });

@@ -69,7 +69,6 @@ impl Master {
             if let Some(force) = call.force {
                 return self.force_kill(task, force);
             }
-            self.mark_killed(task);
             return Ok(self.send_kill(task, call.policy));
         }
         let unreachable = framework.unreachable_tasks.get(&call.task);
@@ -80,7 +79,7 @@ impl Master {
             if call.force.is_some() {
                 return Err(absent_agent(task, "unreachable"));
             }
-            self.mark_killed(task);
+            self.launches.kill(&self.state, task, call.policy);
             return Ok(deferred(task, "unreachable"));
         }
         let completed = || {
@@ -102,36 +101,13 @@ impl Master {
         ))
     }
 
-    /// The mark stays with the task while its agent is unreachable.
-    pub(super) fn mark_killed(&mut self, task: &Arc<Task>) {
-        let Some(framework) = self.framework_mut(&task.framework_id) else {
-            return;
-        };
-        let entries = [
-            framework.tasks.get_mut(&task.id),
-            framework.unreachable_tasks.get_mut(&task.id),
-        ];
-        for entry in entries
-            .into_iter()
-            .flatten()
-            .filter(|entry| entry.agent_id == task.agent_id)
-        {
-            Arc::make_mut(entry).killed_by_operator = true;
-        }
-    }
-
     pub(super) fn send_kill(&mut self, task: &Task, kill_policy: Option<KillPolicy>) -> Outcome {
         self.note_kill(task, kill_policy);
         let (id, framework) = (&task.id, &task.framework_id);
-        let agent = self.agent_mut(&task.agent_id).map(|agent| {
-            // Repeated when the agent re-registers.
-            agent
-                .killed_tasks
-                .entry(framework.clone())
-                .or_default()
-                .insert(id.clone());
-            (agent.pid.clone(), agent.connected)
-        });
+        self.launches.kill(&self.state, task, kill_policy);
+        let agent = self
+            .agent(&task.agent_id)
+            .map(|agent| (agent.pid.clone(), agent.connected));
         let Some((pid, true)) = agent else {
             return deferred(task, "disconnected");
         };
@@ -149,28 +125,5 @@ impl Master {
         };
         self.send(&pid, message);
         (202, format!("Task '{id}' is being killed."))
-    }
-
-    /// Those of a returning agent's tasks that an operator killed. Call it before their unreachable entries are removed.
-    pub(crate) fn killed_while_unreachable(&self, tasks: &[Arc<Task>]) -> Vec<Arc<Task>> {
-        let is_marked = |task: &&Arc<Task>| {
-            let framework = self.framework(&task.framework_id);
-            let entry = framework.and_then(|framework| framework.unreachable_tasks.get(&task.id));
-            entry.is_some_and(|entry| entry.killed_by_operator && entry.agent_id == task.agent_id)
-        };
-        tasks
-            .iter()
-            .filter(is_marked)
-            .filter(|task| !is_terminal(task.state))
-            .cloned()
-            .collect()
-    }
-
-    /// Sends the kills that waited for an agent, which has now been told that it is registered.
-    pub(crate) fn send_deferred_kills(&mut self, tasks: &[Arc<Task>]) {
-        for task in tasks {
-            self.mark_killed(task);
-            self.send_kill(task, None);
-        }
     }
 }

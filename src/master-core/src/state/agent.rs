@@ -46,15 +46,6 @@ impl AgentCapabilities {
     }
 }
 
-/// A task that an agent has and the master does not accept. The master acknowledges its updates itself.
-#[derive(Clone, Debug)]
-pub enum Stray {
-    /// It is being killed. These resources count as used until its terminal update arrives.
-    Killed(Resources),
-    /// It has ended, and the agent will send the acknowledged terminal update with this UUID once more.
-    Acknowledged(Box<[u8]>),
-}
-
 /// One registered agent.
 #[derive(Clone, Debug)]
 pub struct Agent {
@@ -94,10 +85,6 @@ pub struct Agent {
 
     /// Tasks whose entries are in their framework's `tasks` (terminal unacknowledged included).
     pub tasks: LiteMap<FrameworkId, OrdSet<TaskId>>,
-    /// Kills that are repeated when the agent re-registers.
-    pub killed_tasks: LiteMap<FrameworkId, OrdSet<TaskId>>,
-    /// Not in `tasks`, unless a new task has taken the ID of one that has ended.
-    pub strays: LiteMap<(FrameworkId, TaskId), Stray>,
     /// Executors, by framework. Not those that the agent makes for command tasks.
     pub executors: OrdMap<FrameworkId, OrdMap<ExecutorId, Arc<ExecutorInfo>>>,
     /// Operations that it works on, or whose last status nobody has acknowledged.
@@ -130,14 +117,6 @@ impl Agent {
     /// Whether a framework has this task here.
     pub fn has_task(&self, framework: &FrameworkId, task: &TaskId) -> bool {
         self.tasks.get(framework).is_some_and(|tasks| tasks.contains(task))
-    }
-
-    /// The stray tasks that are being killed, with their resources.
-    pub fn killed_strays(&self) -> impl Iterator<Item = (&FrameworkId, &TaskId, &Resources)> {
-        self.strays.iter().filter_map(|((framework, task), stray)| match stray {
-            Stray::Killed(resources) => Some((framework, task, resources)),
-            Stray::Acknowledged(_) => None,
-        })
     }
 
     /// Whether a framework has this executor here.

@@ -22,7 +22,7 @@ use litemap::LiteMap;
 use proto::mesos::quota::QuotaConfig;
 use proto::mesos::{MachineInfo, MasterInfo, TimeInfo, maintenance};
 
-pub use agent::{Agent, AgentCapabilities, AgentCapability, Stray};
+pub use agent::{Agent, AgentCapabilities, AgentCapability};
 pub use agent_info::AgentInfo;
 pub use bounded::{BoundedMap, BoundedVec};
 pub use counters::{Counters, FrameworkCounters, MessageCounters, ReasonKey};
@@ -35,7 +35,7 @@ pub use task::{Kill, Origin, Task, is_terminal};
 pub use trouble::{Attempts, Link, RefusedAgent, Rejection, Silence, Trouble};
 
 use crate::Resources;
-use crate::ids::{AgentId, FrameworkId, MachineId, OfferId};
+use crate::ids::{AgentId, FrameworkId, MachineId, OfferId, TaskId};
 use crate::time::WallTime;
 
 /// An agent whose tasks are lost to sight.
@@ -154,6 +154,12 @@ impl State {
     pub(crate) fn operation(&self, framework: &FrameworkId, id: &str, agent: Option<&AgentId>) -> Option<&Arc<Operation>> {
         let (agent, uuid) = self.operation_ids.find(framework, id, agent)?;
         self.agents.get(agent)?.operations.get(uuid)
+    }
+
+    /// The unreachable task with this ID, unless its agent is gone for good.
+    pub(crate) fn unreachable_task(&self, framework: &FrameworkId, id: &TaskId) -> Option<&Task> {
+        let task: &Task = self.frameworks.get(framework)?.unreachable_tasks.get(id)?;
+        self.unreachable_agents.contains_key(&task.agent_id).then_some(task)
     }
 
     /// Whether this is the leading master and it knows the registry.

@@ -13,6 +13,7 @@ use validation::secrets::{Redact, Secrets, may_have_secrets};
 use crate::Fields;
 use crate::Resources;
 use crate::ids::{AgentId, FrameworkId, TaskId};
+use crate::launches::Generation;
 use crate::time::WallTime;
 
 /// Far more than there are states, which a hostile agent could alternate for ever.
@@ -58,8 +59,8 @@ pub struct Task {
     pub resources: Resources,
     /// Known only to the master that launched the task. A thin pointer keeps the other tasks small.
     pub command: Option<std::sync::Arc<String>>,
-    /// An operator killed it. The kill is sent again if it returns from being unreachable.
-    pub(crate) killed_by_operator: bool,
+    /// Tells this launch from others with its ID.
+    pub(crate) generation: Generation,
     /// Zero unless this master launched it.
     pub launched: WallTime,
     pub kill: Option<Box<Kill>>,
@@ -100,7 +101,7 @@ impl Task {
         let list = fields.take_all(number::RESOURCES, |cursor| pool.read(cursor, number::RESOURCES)).map_err(|text| format!("Task uses invalid resources: {text}"))?;
         let first_status_time = first_status_time(fields);
         let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields, secrets)].concat().into();
-        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, reason_uncounted: false, resources: list.resources.clone(), command: None, killed_by_operator: false, launched: WallTime(0), kill: None,
+        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, reason_uncounted: false, resources: list.resources.clone(), command: None, generation: Generation::REPORTED, launched: WallTime(0), kill: None,
             unhealthy_since: None, first_status_time, record })
     }
 

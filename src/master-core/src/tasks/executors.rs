@@ -48,7 +48,7 @@ impl Master {
 
     /// Takes an executor out of all books.
     pub(crate) fn remove_executor(&mut self, agent: &AgentId, framework: &FrameworkId, id: &ExecutorId) {
-        self.pending.executor_launches.remove(&(agent.clone(), framework.clone(), id.clone()));
+        self.launches.executor_unlisted(agent, &(framework.clone(), id.clone()));
         let Some(entry) = self.agent_mut(agent) else { return };
         let Some(executors) = entry.executors.get_mut(framework) else { return };
         let Some(info) = executors.remove(id) else { return };

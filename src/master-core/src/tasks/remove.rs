@@ -53,14 +53,13 @@ impl Master {
             entry.tasks.remove(id);
             entry.unacknowledged.remove(id);
         }
-        if let Some(agent) = self.agent_mut(&task.agent_id) {
-            for index in [&mut agent.tasks, &mut agent.killed_tasks] {
-                if let Some(tasks) = index.get_mut(framework) {
-                    tasks.remove(id);
-                    if tasks.is_empty() {
-                        index.remove(framework);
-                    }
-                }
+        self.launches.task_unlisted(task);
+        if let Some(agent) = self.agent_mut(&task.agent_id)
+            && let Some(tasks) = agent.tasks.get_mut(framework)
+        {
+            tasks.remove(id);
+            if tasks.is_empty() {
+                agent.tasks.remove(framework);
             }
         }
     }

@@ -65,6 +65,7 @@ impl Master {
         let task = match Task::read(Fields::new(&message), &mut self.pool, Some(framework), agent, self.config.secrets) {
             Ok(mut task) => {
                 task.origin = Origin::Launched;
+                task.generation = self.launches.next_generation();
                 task.launched = self.now.wall;
                 task.command = command_line(info).map(Arc::new);
                 Arc::new(task)

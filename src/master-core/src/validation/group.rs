@@ -5,6 +5,7 @@ use resources::{Resources, Scalar};
 
 use super::{Validation, command, executor, resource, task, text};
 use crate::ids::ExecutorId;
+use crate::launches::Launches;
 use crate::state::{Agent, Framework, Task};
 
 /// The least CPU that an executor of a group must have.
@@ -18,18 +19,19 @@ pub(crate) fn validate(
     info: &ExecutorInfo,
     framework: &Framework,
     agent: &Agent,
+    launches: &Launches,
     offered: &Resources,
 ) -> Validation {
     for task in &group.tasks {
-        validate_task(task, framework, agent)
+        validate_task(task, framework, agent, launches)
             .map_err(|text| format!("Task '{}' is invalid: {text}", task.task_id.value))?;
     }
     validate_executor(group, info, framework, agent, offered)?;
     validate_share_cgroups(group, info, framework, agent)
 }
 
-fn validate_task(task: &TaskInfo, framework: &Framework, agent: &Agent) -> Validation {
-    task::validate_task(task, framework, agent)?;
+fn validate_task(task: &TaskInfo, framework: &Framework, agent: &Agent, launches: &Launches) -> Validation {
+    task::validate_task(task, framework, agent, launches)?;
     if task.executor.is_none() {
         return Err("'TaskInfo.executor' must be set".into());
     }

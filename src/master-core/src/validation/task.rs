@@ -5,12 +5,13 @@ use resources::Resources;
 
 use super::{Available, Validation, check, command, container, executor, id, is_negative, resource};
 use crate::ids::{ExecutorId, TaskId};
+use crate::launches::Launches;
 use crate::state::{Agent, AgentCapability, Framework};
 
 /// Whether a task can be launched on `agent` from what is left of its offers.
-pub(crate) fn validate(task: &TaskInfo, framework: &Framework, agent: &Agent, offered: Available<'_>) -> Validation {
+pub(crate) fn validate(task: &TaskInfo, framework: &Framework, agent: &Agent, launches: &Launches, offered: Available<'_>) -> Validation {
     let resources = Resources::from_proto(&task.resources);
-    validate_alone(task, &resources, framework, agent)?;
+    validate_alone(task, &resources, framework, agent, launches)?;
     validate_executor(task, &resources, framework, agent, offered)?;
     let linux = task.container.as_ref().and_then(|container| container.linux_info.as_ref());
     if linux.and_then(|linux| linux.share_cgroups) == Some(false) {
@@ -20,14 +21,14 @@ pub(crate) fn validate(task: &TaskInfo, framework: &Framework, agent: &Agent, of
 }
 
 /// What holds for tasks in groups as well.
-pub(crate) fn validate_task(task: &TaskInfo, framework: &Framework, agent: &Agent) -> Validation {
-    validate_alone(task, &Resources::from_proto(&task.resources), framework, agent)
+pub(crate) fn validate_task(task: &TaskInfo, framework: &Framework, agent: &Agent, launches: &Launches) -> Validation {
+    validate_alone(task, &Resources::from_proto(&task.resources), framework, agent, launches)
 }
 
-fn validate_alone(task: &TaskInfo, resources: &Resources, framework: &Framework, agent: &Agent) -> Validation {
+fn validate_alone(task: &TaskInfo, resources: &Resources, framework: &Framework, agent: &Agent, launches: &Launches) -> Validation {
     id::validate(&task.task_id.value)?;
     let id = TaskId::from(&task.task_id);
-    let being_killed = agent.killed_strays().any(|(owner, stray, _)| *owner == framework.id && *stray == id);
+    let being_killed = launches.is_stray(&agent.id, (framework.id.clone(), id.clone()));
     if framework.tasks.contains_key(&id) || being_killed {
         return Err(format!("Task has duplicate ID: {id}"));
     }

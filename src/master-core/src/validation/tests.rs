@@ -56,8 +56,6 @@ fn agent(capabilities: &[AgentCapability]) -> Agent {
         resource_version: None,
         resource_providers: Default::default(),
         tasks: Default::default(),
-        killed_tasks: Default::default(),
-        strays: Default::default(),
         executors: Default::default(),
         operations: Default::default(),
         absent_operations: Vec::new(),
@@ -97,7 +95,7 @@ fn refusal(change: impl FnOnce(&mut TaskInfo)) -> String {
     let mut offered = Resources::from_proto(&[scalar("cpus", 4.0), scalar("mem", 1024.0)]);
     offered += &Resources::from_proto(&[revocable("cpus", 4.0)]);
     let agent = agent(&[AgentCapability::TaskResourceLimits]);
-    task::validate(&info, &framework(), &agent, super::Available { exclusive_of: &offered, shared_of: &offered }).err().unwrap_or_default()
+    task::validate(&info, &framework(), &agent, &Default::default(), super::Available { exclusive_of: &offered, shared_of: &offered }).err().unwrap_or_default()
 }
 
 #[test]
@@ -227,7 +225,7 @@ fn limits_are_for_cpus_and_mem_and_not_below_the_request() {
     let mut info = command_task();
     info.limits.insert("cpus".into(), value::Scalar { value: 2.0 });
     assert_eq!(
-        task::validate_task(&info, &framework(), &agent(&[])),
+        task::validate_task(&info, &framework(), &agent(&[]), &Default::default()),
         Err("Agent is not capable of handling task resource limits".into())
     );
 }
@@ -313,7 +311,7 @@ fn all_tasks_of_a_group_share_cgroups_or_none_does() {
         let mut tasks = vec![task, other];
         change(&mut tasks);
         let group = TaskGroupInfo { tasks };
-        group::validate(&group, &executor, &framework(), &agent(&[]), &offered).err().unwrap_or_default()
+        group::validate(&group, &executor, &framework(), &agent(&[]), &Default::default(), &offered).err().unwrap_or_default()
     };
     assert_eq!(of(&|_| {}), "");
     let separate = ContainerInfo {

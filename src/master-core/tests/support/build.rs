@@ -312,7 +312,9 @@ pub fn call(framework: &str, words: &Words, first: usize) -> Call {
         "kill" => {
             let slave_id = words.key("agent").map(|id| SlaveId { value: id.into() });
             let task_id = TaskId { value: words.at(first + 1).into() };
-            call.kill = Some(call::Kill { task_id, slave_id, kill_policy: None });
+            let grace = words.key("grace").map(|seconds| DurationInfo { nanoseconds: seconds.parse::<i64>().unwrap() * 1_000_000_000 });
+            let kill_policy = grace.map(|grace| KillPolicy { grace_period: Some(grace) });
+            call.kill = Some(call::Kill { task_id, slave_id, kill_policy });
             call::Type::Kill
         }
         "ack" => {

@@ -189,7 +189,10 @@ fn message(message: &OutgoingMessage) -> String {
             let tasks: Vec<_> = message.task_group.tasks.iter().map(task_with_labels).collect();
             format!("[{}] executor {} launch_executor={}", tasks.join(","), message.executor.executor_id.value, message.launch_executor())
         }
-        O::KillTask(message) => message.task_id.value.clone(),
+        O::KillTask(message) => match message.kill_policy.and_then(|policy| policy.grace_period) {
+            Some(grace) => format!("{} grace {}s", message.task_id.value, grace.nanoseconds / 1_000_000_000),
+            None => message.task_id.value.clone(),
+        },
         O::ShutdownExecutor(message) => message.executor_id.as_ref().unwrap().value.clone(),
         O::DestroyExecutor(message) => format!("{} for {}", message.0.executor, message.0.task),
         O::ShutdownFramework(message) => message.framework_id.value.clone(),

@@ -1,0 +1,266 @@
+//! The record of launches: which task launch or executor run a message is about, and what the master still owes it.
+//!
+//! Messages name only IDs, frameworks reuse IDs, and an agent's report can be older than a launch. [`Launches`] takes
+//! calls, reports, updates and exits, and returns [`Decision`]s, which `agents/decisions.rs` carries out. It only reads the
+//! master's lists. It outlives an unreachable agent, but not the leader's term.
+//!
+//! ```text
+//! task launch    listed ──KILL, SHUTDOWN──▶ Ordered ──given up──▶ Away ──listed again──▶ Ordered
+//!                   │                                              │
+//!                   └──given up, and reported as live──▶ Stray ◀───┘ reported, but not listed again
+//!
+//! executor run   Starting ──first update──▶ Running ──given up──▶ Away ──reported──▶ Running
+//! ```
+//!
+//! A task that is only listed has no entry, so an ordinary launch costs one increment.
+//!
+//! | Input | Module |
+//! |---|---|
+//! | KILL, SHUTDOWN, and the loss of a task, an agent or a framework | `orders` |
+//! | Launches and exits of executors | `runs` |
+//! | Reregistrations | `reports` |
+//! | Status updates | `updates`, `ends` |
+
+mod ends;
+mod orders;
+mod reports;
+mod runs;
+mod updates;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use proto::mesos::{ExecutorInfo, KillPolicy, TaskState};
+
+use crate::Resources;
+use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
+use crate::state::{BoundedMap, State, Task};
+
+pub(crate) use ends::is_acknowledged;
+pub(crate) use reports::Report;
+pub(crate) use updates::Subject;
+
+/// How many removed frameworks are shut down on a returning agent, whatever `--max_completed_frameworks` is.
+const MAX_REMOVED_FRAMEWORKS: usize = 10_000;
+
+pub(crate) type TaskKey = (FrameworkId, TaskId);
+pub(crate) type ExecutorKey = (FrameworkId, ExecutorId);
+
+/// A place in the order of this leader's launches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Generation(u64);
+
+impl Generation {
+    /// Of a task or executor that only its agent can vouch for. It precedes all that the master sends to that agent.
+    pub(crate) const REPORTED: Self = Self(0);
+}
+
+/// One launch of a task on an agent.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LaunchId {
+    key: TaskKey,
+    generation: Generation,
+}
+
+impl LaunchId {
+    fn of(task: &Task) -> Self {
+        Self {
+            key: key_of(task),
+            generation: task.generation,
+        }
+    }
+
+    fn reported(key: TaskKey) -> Self {
+        Self {
+            key,
+            generation: Generation::REPORTED,
+        }
+    }
+}
+
+#[derive(Debug)]
+enum LaunchState {
+    /// It is listed, and must end.
+    Ordered(orders::Orders),
+    /// The master has reported it as lost or unreachable. It must end if its agent returns with it.
+    Away(orders::Orders),
+    /// It runs, but it was reported as lost or its ID is in use elsewhere. The master kills it, acknowledges its
+    /// updates, and keeps its resources allocated until it ends.
+    Stray(orders::Orders, Resources),
+    /// It has ended, and the agent will send the acknowledged terminal update with this UUID once more.
+    Acknowledged(Box<[u8]>),
+}
+
+/// What the master must do about one agent.
+#[derive(Debug)]
+pub(crate) enum Decision {
+    Kill(TaskKey, Option<KillPolicy>, KillReason),
+    /// A framework's SHUTDOWN may not have arrived.
+    RepeatShutdown(ExecutorKey),
+    /// The executor was given up when the agent disconnected.
+    ShutDownStray(ExecutorKey),
+    ShutDownFramework(FrameworkId),
+    /// Acknowledge the update with this UUID in place of the framework.
+    Acknowledge(TaskKey, Box<[u8]>),
+    /// Ask whether the agent has the task.
+    Ask(TaskKey),
+    Allocate(FrameworkId, Resources),
+    Free(FrameworkId, Resources),
+    CheckDrained,
+    ListExecutor(FrameworkId, Box<ExecutorInfo>),
+    /// The agent's report lacks the executor.
+    RemoveUnreportedExecutor(ExecutorKey),
+    /// The launch that should start the executor was lost or refused.
+    RemoveUnstartedExecutor(ExecutorKey),
+}
+
+#[derive(Debug)]
+pub(crate) enum KillReason {
+    /// An accepted KILL may not have arrived.
+    Repeated,
+    Stray,
+    /// It runs, although an earlier task's update has ended it in this state and freed its resources.
+    ReportedAs(TaskState),
+}
+
+#[derive(Debug, Default)]
+struct AgentRecord {
+    tasks: BTreeMap<LaunchId, LaunchState>,
+    executors: BTreeMap<ExecutorKey, runs::Run>,
+    /// When the master answered the agent's return, until the agent confirms that with an `UpdateSlaveMessage`.
+    unconfirmed_since: Option<Generation>,
+    /// The launches that the agent was asked about since its last confirmation.
+    questioned: BTreeSet<LaunchId>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Launches {
+    latest: Generation,
+    agents: BTreeMap<AgentId, AgentRecord>,
+    /// The latest ends of tasks that were not listed. The others are in their framework's completed tasks.
+    unlisted_ends: VecDeque<ends::End>,
+    removed_frameworks: BoundedMap<FrameworkId, ()>,
+}
+
+impl Default for Launches {
+    fn default() -> Self {
+        Self {
+            latest: Generation::REPORTED,
+            agents: BTreeMap::new(),
+            unlisted_ends: VecDeque::new(),
+            removed_frameworks: BoundedMap::new(MAX_REMOVED_FRAMEWORKS),
+        }
+    }
+}
+
+fn key_of(task: &Task) -> TaskKey {
+    (task.framework_id.clone(), task.id.clone())
+}
+
+/// The listed task with this ID, if it is on this agent.
+fn listed<'a>(state: &'a State, agent: &AgentId, (framework, task): &TaskKey) -> Option<&'a Task> {
+    let task: &Task = state.frameworks.get(framework)?.tasks.get(task)?;
+    (task.agent_id == *agent).then_some(task)
+}
+
+/// Whether the task has no status yet.
+pub(crate) fn is_launching(task: &Task) -> bool {
+    task.state == TaskState::TaskStaging && task.statuses().next().is_none()
+}
+
+impl Launches {
+    pub(crate) fn next_generation(&mut self) -> Generation {
+        self.latest.0 += 1;
+        self.latest
+    }
+
+    fn agent_mut(&mut self, agent: &AgentId) -> &mut AgentRecord {
+        self.agents.entry(agent.clone()).or_default()
+    }
+
+    fn state_of(&self, agent: &AgentId, launch: &LaunchId) -> Option<&LaunchState> {
+        self.agents.get(agent)?.tasks.get(launch)
+    }
+
+    fn launches_on(&self, agent: &AgentId) -> impl Iterator<Item = (&LaunchId, &LaunchState)> {
+        self.agents
+            .get(agent)
+            .into_iter()
+            .flat_map(|record| &record.tasks)
+    }
+
+    /// Removes a launch's entry, and frees the resources of a stray task.
+    fn forget(&mut self, agent: &AgentId, launch: &LaunchId) -> Option<Decision> {
+        let state = self.agents.get_mut(agent)?.tasks.remove(launch)?;
+        self.remove_if_empty(agent);
+        match state {
+            LaunchState::Stray(_, resources) => {
+                Some(Decision::Free(launch.key.0.clone(), resources))
+            }
+            _ => None,
+        }
+    }
+
+    fn remove_if_empty(&mut self, agent: &AgentId) {
+        if let Some(record) = self.agents.get(agent)
+            && record.tasks.is_empty()
+            && record.executors.is_empty()
+            && record.unconfirmed_since.is_none()
+            && record.questioned.is_empty()
+        {
+            self.agents.remove(agent);
+        }
+    }
+
+    /// The stray tasks of an agent, with their resources.
+    pub(crate) fn strays(&self, agent: &AgentId) -> impl Iterator<Item = (&TaskKey, &Resources)> {
+        self.launches_on(agent)
+            .filter_map(|(launch, state)| match state {
+                LaunchState::Stray(_, resources) => Some((&launch.key, resources)),
+                _ => None,
+            })
+    }
+
+    pub(crate) fn is_stray(&self, agent: &AgentId, key: TaskKey) -> bool {
+        matches!(
+            self.state_of(agent, &LaunchId::reported(key)),
+            Some(LaunchState::Stray(..))
+        )
+    }
+
+    /// Whether a report of this agent can make the master repeat a kill, a shutdown or an acknowledgement.
+    pub(crate) fn awaits_end_on(&self, agent: &AgentId) -> bool {
+        self.agents.get(agent).is_some_and(|record| {
+            !record.tasks.is_empty() || record.executors.values().any(|run| run.must_end)
+        })
+    }
+
+    /// Checks that the record agrees with the master's lists, and keeps nothing for what is gone.
+    pub(crate) fn check(&self, state: &State) -> Result<(), String> {
+        for (id, record) in &self.agents {
+            let agent = state.agents.get(id);
+            if agent.is_none() && !state.unreachable_agents.contains_key(id) {
+                return Err(format!("launches of unknown agent {id}"));
+            }
+            for (launch, launch_state) in &record.tasks {
+                let generation = listed(state, id, &launch.key).map(|task| task.generation);
+                let agrees = match launch_state {
+                    LaunchState::Ordered(_) => generation == Some(launch.generation),
+                    LaunchState::Away(_) => agent.is_none_or(|agent| !agent.connected),
+                    LaunchState::Stray(..) => agent.is_some() && generation.is_none(),
+                    LaunchState::Acknowledged(_) => agent.is_some(),
+                };
+                if !agrees || !state.frameworks.contains_key(&launch.key.0) {
+                    return Err(format!("{launch:?} on agent {id} is {launch_state:?}"));
+                }
+            }
+            for ((framework, executor), run) in &record.executors {
+                if run.is_away()
+                    == agent.is_some_and(|agent| agent.has_executor(framework, executor))
+                {
+                    return Err(format!("executor {executor} on agent {id} is {run:?}"));
+                }
+            }
+        }
+        Ok(())
+    }
+}
