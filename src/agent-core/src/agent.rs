@@ -4,6 +4,7 @@
 
 mod abandon;
 mod acknowledgement;
+mod adoption;
 mod apply_operation;
 pub(crate) mod authenticate;
 mod authorize_launch;
@@ -195,6 +196,8 @@ pub struct Agent {
     report: report::Report,
     /// A re-registration was sent since the last answer.
     report_unanswered: bool,
+    /// The ID of the master that last answered a registration. A master has a new ID in each term.
+    answered_by: Option<String>,
     /// The master with [`disputed_resources`].
     disputing_master: Option<Arc<DetectedMaster>>,
     /// No report is repeated before this time.
@@ -273,6 +276,7 @@ impl Agent {
             registration_timer: None,
             report: report::Report::Due,
             report_unanswered: false,
+            answered_by: None,
             disputing_master: None,
             next_repeat: Time::default(),
             proof: authenticate::Proof::default(),

@@ -112,7 +112,7 @@ impl Agent {
         Ok(())
     }
 
-    /// Whether master and agent agree on the executor's existence.
+    /// Whether the launch can go on, given what the master assumes about the executor's existence.
     fn launch_expected(
         &mut self,
         framework: &FrameworkId,
@@ -121,27 +121,7 @@ impl Agent {
         pending: &PendingLaunch,
     ) -> bool {
         match (pending.launch_executor, existing) {
-            (Some(true), Some(existing)) => {
-                self.drop_tasks(
-                    framework,
-                    &pending.framework,
-                    &pending.tasks,
-                    Some(executor),
-                    Reason::ExecutorTerminated,
-                    "Master wants to launch executor, but one already exists",
-                );
-                match existing.state {
-                    // A command task has the ID of another executor. That executor's tasks must not end for it.
-                    _ if pending.generated => {}
-                    _ if existing.generated_for_command_task => self.send_exited_executor(framework, executor, -1),
-                    ExecutorState::Terminated => self.send_exited_executor(framework, executor, -1),
-                    ExecutorState::Registering | ExecutorState::Running => {
-                        self.shut_executor_down(framework, executor);
-                    }
-                    ExecutorState::Terminating => {}
-                }
-                false
-            }
+            (Some(true), Some(existing)) => self.adopt_or_drop(existing, pending),
             (Some(false), None) if !pending.generated => {
                 self.drop_tasks(
                     framework,
@@ -158,27 +138,15 @@ impl Agent {
         }
     }
 
-    /// Tells a master that counts on a new executor that there is none.
-    pub(super) fn executor_not_launched(
-        &mut self,
-        framework: &FrameworkId,
-        executor: &ExecutorId,
-        launch_executor: Option<bool>,
-    ) {
-        if launch_executor == Some(true) {
-            self.send_exited_executor(framework, executor, -1);
-        }
-    }
-
-    /// As [`Self::executor_not_launched`], unless an earlier launch has started that executor or still will.
-    pub(super) fn launch_ignored(&mut self, framework: &FrameworkId, executor: &ExecutorId, launch_executor: Option<bool>) {
+    /// Tells a master that counts on a new executor that there is none, unless another launch has started it or still will.
+    pub(super) fn executor_not_launched(&mut self, framework: &FrameworkId, executor: &ExecutorId, launch_executor: Option<bool>) {
         let runs = self.executor(framework, executor).is_some_and(|e| !e.generated_for_command_task && e.state != ExecutorState::Terminated);
         let pending = self.frameworks.get(framework).is_some_and(|framework| {
             let mut starting = framework.pending.iter().filter(|launch| !launch.generated && launch.launch_executor != Some(false));
             starting.any(|launch| launch.executor.executor_id.value == executor.as_str())
         });
-        if !runs && !pending {
-            self.executor_not_launched(framework, executor, launch_executor);
+        if launch_executor == Some(true) && !runs && !pending {
+            self.send_exited_executor(framework, executor, -1);
         }
     }
 

@@ -89,7 +89,20 @@ impl Agent {
         self.report = Report::Outdated;
     }
 
+    /// The master does not list an executor that runs.
+    pub(super) fn report_forgotten_executor(&mut self) {
+        self.report = Report::Outdated;
+    }
+
+    /// A leader answers a report before it launches. An earlier launch from its address belongs to a previous term, and
+    /// the leader would kill that task if the report lacks it.
+    pub(super) fn awaits_new_leader(&self) -> bool {
+        let terms = self.answered_by.as_ref().zip(self.master.as_ref());
+        terms.is_some_and(|(answered_by, master)| *answered_by != master.info.id)
+    }
+
     pub(super) fn report_answered(&mut self) {
+        self.answered_by = self.master.as_ref().map(|master| master.info.id.clone());
         self.report_unanswered = false;
         if self.report == Report::Changed {
             self.report = Report::Outdated;

@@ -108,6 +108,10 @@ impl Agent {
             warning!(self, [from], "Ignoring {what} message from {from} because it is not the expected master: {expected}");
             return false;
         }
+        if self.awaits_new_leader() {
+            warning!(self, [from], "Ignoring {what} message from {from} because that master has not registered this agent since its election");
+            return false;
+        }
         if framework.id.is_none() {
             warning!(self, [from], "Ignoring {what} message from {from} because it does not have a framework ID");
             return false;
@@ -210,7 +214,7 @@ impl Agent {
     /// Lets the master free the executor of a refused launch. It does not track the executors of command tasks.
     fn release_new_executor(&mut self, framework: &FrameworkId, refused: &Assignment) {
         if !refused.generated {
-            self.launch_ignored(framework, &ExecutorId::from(&refused.executor.executor_id), refused.launch_executor);
+            self.executor_not_launched(framework, &ExecutorId::from(&refused.executor.executor_id), refused.launch_executor);
         }
     }
 

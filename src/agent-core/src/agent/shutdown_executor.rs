@@ -42,6 +42,18 @@ impl Agent {
             Some(why) => warning!(self, [id, framework_id], "Ignoring shutdown executor '{id}' of framework {framework_id} {why}"),
             None => self.shut_executor_down(&framework_id, &id),
         }
+        if self.state == AgentState::Running {
+            self.drop_pending_launches(&framework_id, &id);
+        }
+    }
+
+    /// A launch that still waits, for example for a hook, would start the executor after its shutdown.
+    fn drop_pending_launches(&mut self, id: &FrameworkId, executor: &ExecutorId) {
+        let Some(framework) = self.framework(id).filter(|framework| framework.state == FrameworkState::Running) else { return };
+        for launch in framework.pending.iter().filter(|launch| launch.executor.executor_id.value == executor.as_str()) {
+            let message = "The executor was shut down before it got the task";
+            self.drop_tasks(id, &launch.framework, &launch.tasks, Some(executor), Reason::ExecutorTerminated, message);
+        }
     }
 
     fn shutdown_obstacle(&self, framework: &FrameworkId, id: &ExecutorId) -> Option<String> {

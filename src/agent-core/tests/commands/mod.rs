@@ -155,12 +155,17 @@ impl Script {
         Ok(task)
     }
 
-    /// `run F task [executor=e | command=c] [launch-executor=true|false] [version=stale]`
+    /// `run F task [executor=e [executor-name=n] | command=c] [launch-executor=true|false] [version=stale]`
     fn run_task(&mut self, line: &Line<'_>) -> Result<(), String> {
         let (framework, pid) = self.info(line.word(1)?)?;
         let mut task = self.task_info(line.word(2)?, line)?;
         match line.option("executor") {
-            Some(id) => task.executor = Some(executor(id, &framework)),
+            Some(id) => {
+                let info = task.executor.insert(executor(id, &framework));
+                if let Some(name) = line.option("executor-name") {
+                    info.name = Some(name.to_owned());
+                }
+            }
             None => {
                 let value = line.option("command").unwrap_or("true").to_owned();
                 task.command = Some(mesos::CommandInfo { value: Some(value), ..Default::default() });
