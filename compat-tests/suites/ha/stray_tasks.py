@@ -183,7 +183,7 @@ def test_a_dropped_operation_rescinds_wrong_offers_and_ends_no_task(daemons, pro
     agent = daemons(AGENTS["ours"](master.address, AGENT_FLAGS, environment={"LIBPROCESS_ADVERTISE_PORT": str(proxy.port)}))
     # As after a partition, the agent applies another reservation than the master lists.
     labels = [b"stale"]
-    proxy.to, proxy.change = agent.port, lambda data: data.replace(b"fresh", labels.pop()) if labels and b"fresh" in data else data
+    proxy.to, proxy.change = agent.port, lambda data: data.replace(b"fresh", labels.pop(), 1) if labels and b"fresh" in data else data
     agent.start(wait=False).until(lambda: agent_entry(master, proxy.port), SECONDS, "registered")
     framework = Framework(master, checkpoint=True)
     framework.run("kept", tmp_path / "kept")
