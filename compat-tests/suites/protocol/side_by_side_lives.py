@@ -70,6 +70,7 @@ class Life:
 
     def __init__(self, random):
         self.random, self.number, self.agents, self.frameworks = random, 0, {}, []
+        self.killed, self.shut_down = set(), set()
 
     def event(self, state):
         r, choose = self.random, self.random.choice
@@ -132,6 +133,10 @@ class Life:
             del self.agents[event[2]]
         elif kind == "call" and event[2] == "TEARDOWN":
             self.frameworks.remove(subject)
+        elif kind == "call" and event[2] == "KILL":
+            self.killed.add(event[3]["task_id"]["value"])
+        elif kind == "call" and event[2] == "SHUTDOWN":
+            self.shut_down.add((subject, event[3]["agent_id"]["value"].lstrip("$")))
 
     def play(self, side, event):
         result = getattr(self, event[0])(side, *event[1:])
@@ -227,8 +232,21 @@ class Life:
     def return_of(self, side, name, forget):
         side.agents[name].answers_pings = side.agents[name].linked = True
         # Ours kills what a registered agent has and the master has given up, see docs/differences.md.
-        side.agents[name].drop_strays(http.get_json(side.address, "/state"), forget)
+        state = http.get_json(side.address, "/state")
+        self.obey(side, name, state)
+        side.agents[name].drop_strays(state, forget)
         side.agents[name].come_back(forget)
+
+    def obey(self, side, name, state):
+        """The agent carries out the calls that only ours would repeat, see docs/differences.md."""
+        agent = side.agents[name]
+        known = {framework["id"] for framework in state["frameworks"] + state["completed_frameworks"]}
+        exited = {(side.schedulers[framework].framework_id, "e0") for framework, place in self.shut_down if place == name}
+        killed = () if any(listed["id"] == agent.slave_id for listed in state["slaves"]) else self.killed
+        agent.frameworks = {id: info for id, info in agent.frameworks.items() if id in known}
+        agent.executors = {key: info for key, info in agent.executors.items() if key[0] in known and key not in exited}
+        agent.tasks = {key: task for key, task in agent.tasks.items()
+                       if key[0] in known and key[1] not in killed and (key[0], task.executor_id.value) not in exited}
 
     def exited_executor(self, side, agent, name, executor):
         agent, id = side.agents[agent], side.schedulers[name].framework_id
