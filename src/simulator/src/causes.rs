@@ -20,6 +20,8 @@ pub enum Subject {
     Masters,
     /// A fault of an agent, or of its connection to a master.
     Agent(usize),
+    /// An agent's process has ended, or a master has handled the break of its link to it.
+    Disconnected(usize),
     /// An agent's machine lost power, or the agent has been down for the executors' recovery timeout.
     Outage(usize),
     /// A master marks the agent with this ID as unreachable. [`crate::membership`] checks why.
@@ -42,6 +44,8 @@ pub enum Subject {
     ExecutorEnded(ExecutorKey),
     /// A default executor exited after its last task.
     ExecutorRetired(ExecutorKey),
+    /// The step `repeat-exit` has told the leader that a running executor has exited.
+    ExecutorForgotten(ExecutorKey),
     /// The operator ends all tasks of an agent.
     Evacuation(usize),
     /// The operator made a call that rescinds the offers of one agent, or of any.
@@ -115,6 +119,8 @@ impl World {
                 | Subject::LateReader(_)
                 | Subject::LaunchFailed(_)
                 | Subject::Outage(_)
+                | Subject::Disconnected(_)
+                | Subject::ExecutorForgotten(_)
                 | Subject::Oversized(_)
                 | Subject::Rescind(_) => 0,
                 Subject::ExecutorEnded(_)

@@ -227,7 +227,14 @@ impl World {
                 .containers
                 .values()
                 .filter(|container| container.agent == number && !container.generated);
+            // A forgotten executor is listed again only with its next launch or its agent's next report.
             let running: BTreeSet<_> = containers
+                .filter(|container| {
+                    known.has_executor(
+                        &container.framework.as_str().into(),
+                        &container.executor.as_str().into(),
+                    ) || !self.was_forgotten(&container.key())
+                })
                 .map(|container| (container.framework.as_str(), container.executor.as_str()))
                 .collect();
             let listed = known.executors.iter().flat_map(|(framework, all)| {

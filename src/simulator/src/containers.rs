@@ -30,7 +30,7 @@ pub struct TaskProcess {
     pub handle: String,
     /// It ignores SIGTERM.
     stubborn: bool,
-    launch: usize,
+    pub launch: usize,
 }
 
 pub struct Container {
@@ -136,6 +136,7 @@ impl World {
 
     /// The agent's process has ended. Its executors wait for the next one until their recovery timeout.
     pub fn disconnect_executors(&mut self, agent: usize) {
+        self.add_cause(Subject::Disconnected(agent), self.now);
         for number in self.containers_on(agent) {
             self.after(
                 Node::Executor(number),

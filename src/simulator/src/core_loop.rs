@@ -9,8 +9,10 @@ use master_core::ids::FrameworkId;
 use master_core::state::Leadership;
 use master_core::{Config, Effect, Event, IncomingMessage, Instant, Now, WallTime};
 
+use crate::causes::Subject;
 use crate::hooks::HookHistory;
-use crate::network::address;
+use crate::network::{address, node_of};
+use crate::orders::Order;
 use crate::random::hash;
 use crate::world::{EPOCH, MICROSECOND, MILLISECOND, Node, SECOND, World};
 use crate::{Tracing, checks};
@@ -198,6 +200,8 @@ impl World {
         let paused_for = Duration::from_nanos(std::mem::take(&mut core_loop.paused_for));
         core.record_delay(Instant(began), paused_for);
         let (mut routine, mut successor, mut checked) = (true, None, Ok(()));
+        let mut orders = Vec::new();
+        let mut disconnected = Vec::new();
         let batch = core.run_batch(
             &mut core_loop.inbox,
             || clock.read(),
@@ -216,16 +220,23 @@ impl World {
                         if core.impersonated(&from, &message).is_some() => {}
                     Input::Event(event) => {
                         routine &= matches!(event, Event::PingRound { .. });
+                        if let Event::Exited { pid } = &event
+                            && let Node::Agent(agent) = node_of(&pid.to_string())
+                        {
+                            disconnected.push(agent);
+                        }
+                        let order = Order::of(core, &event, began);
                         if let Err(broken) = host.hooks.take(core, now, event, &mut self.counts) {
                             checked = Err(broken);
                         }
+                        orders.extend(order.filter(|order| order.was_handled(core)));
                     }
                 }
                 Next::Continue
             },
         );
         core_loop.slow_after = clock.slow_after.get();
-        let effects = batch.effects;
+        let mut effects = batch.effects;
         let idle = routine
             && effects
                 .iter()
@@ -236,6 +247,13 @@ impl World {
         if let Err((invariant, detail)) = checked {
             self.violate(invariant, format!("m{master}: {detail}"));
         }
+        for order in orders {
+            self.record_order(order);
+        }
+        for agent in disconnected {
+            self.add_cause(Subject::Disconnected(agent), clock.at.get());
+        }
+        effects.retain(|effect| !self.is_forgotten_kill(effect));
         let output = Output {
             effects,
             began,

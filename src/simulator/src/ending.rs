@@ -8,8 +8,11 @@ use crate::frameworks::Framework;
 use crate::test_worlds::Words;
 use crate::world::{MASTERS, Node, SECOND, World};
 
-/// Longer than the longest interval between two retries in the product, which is 10 minutes.
-const DEADLINE: u64 = 12 * 60 * SECOND;
+/// How long a stage may take without a backoff from the scenario: a registration backoff or an executor's registration timeout of
+/// a minute, and the retry of an update that waited meanwhile.
+const DEADLINE: u64 = 150 * SECOND;
+/// The longest interval between two retries of a status update.
+const LONGEST_RETRY: u64 = 10 * 60 * SECOND;
 /// The framework that launches a task on every agent. Scenarios do not use its number.
 const PROBE: Node = Node::Framework(9);
 
@@ -38,16 +41,42 @@ impl World {
     /// Runs until the condition holds, and returns its last error after the deadline.
     fn eventually(&mut self, mut condition: impl FnMut(&mut World) -> Check) -> Check {
         let began = self.now;
+        let mut extension = 0;
         loop {
             self.run_for(SECOND.max((self.now - began) / 4));
             let result = condition(self);
+            extension = self.longest_wait().max(extension);
             if result.is_ok()
                 || self.violation.is_some()
-                || self.now > began.max(self.calm_at) + DEADLINE
+                || self.now > began.max(self.calm_at) + DEADLINE + extension
             {
                 return result;
             }
         }
+    }
+
+    /// The interval between retries doubles, so it is at most as long as faults have kept an update unacknowledged.
+    fn longest_wait(&self) -> u64 {
+        if self.awaits_framework_of_operation() {
+            return LONGEST_RETRY;
+        }
+        let first = self.causes.iter().find(|cause| cause.subject.is_fault());
+        first.map_or(0, |fault| {
+            self.calm_at.saturating_sub(fault.from).min(LONGEST_RETRY)
+        })
+    }
+
+    /// A new leader gives such a framework 10 minutes to subscribe and acknowledge.
+    fn awaits_framework_of_operation(&self) -> bool {
+        self.leader_state().is_ok_and(|state| {
+            let operations = state
+                .agents
+                .values()
+                .flat_map(|agent| agent.operations.values());
+            operations
+                .filter_map(|operation| operation.framework_id.as_ref())
+                .any(|id| !state.frameworks.contains_key(id))
+        })
     }
 
     fn live_frameworks(&self) -> Vec<Node> {
@@ -65,7 +94,8 @@ impl World {
             world.wake_drivers();
             let restored = world.restore_service();
             let result = world
-                .converged()
+                .orders_took_effect()
+                .and(world.converged())
                 .and(ensure(restored, "operator calls succeed", || {
                     "the operator cannot restore service".to_owned()
                 }));

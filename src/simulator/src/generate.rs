@@ -3,6 +3,7 @@
 
 use crate::Scenario;
 use crate::container_faults::add_container_faults;
+use crate::launch_faults::add_launch_faults;
 use crate::load::add_load;
 use crate::random::Random;
 
@@ -94,6 +95,7 @@ pub fn generate(seed: u64) -> Scenario {
     generator.steps();
     add_load(&mut generator.scenario, &mut generator.random);
     add_container_faults(&mut generator.scenario, &mut generator.random);
+    add_launch_faults(&mut generator.scenario, &mut generator.random);
     generator.scenario.steps.sort_by_key(|(at, _)| *at);
     generator.scenario
 }

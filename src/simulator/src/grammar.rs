@@ -8,7 +8,7 @@ const FORMS: &[(&str, &str, &str)] = &[
     (
         "cluster",
         "",
-        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE cleanup=N recovery=N cost=N hooks=N agent-hooks adaptive gc recontend empty-log auth pings-wait-for-core kills-are-not-recorded recovery-awaits-cleanup launches-ignore-orphans launches-ignore-holders",
+        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE cleanup=N recovery=N cost=N hooks=N agent-hooks adaptive gc recontend empty-log auth pings-wait-for-core kills-are-not-recorded recovery-awaits-cleanup launches-ignore-orphans launches-ignore-holders kills-are-forgotten executors-are-not-adopted",
     ),
     (
         "framework",
@@ -25,7 +25,7 @@ const FORMS: &[(&str, &str, &str)] = &[
     ("shutdown-executor", "F A", "pick=N"),
     ("teardown", "F", "operator"),
     ("convert", "F A", "undo feedback operator"),
-    ("finish|crash-executor", "A", "pick=N"),
+    ("finish|crash-executor|repeat-exit", "A", "pick=N"),
     ("check", "A", "runs=N"),
     ("hang", "A STEP", "for=N nested restart"),
     ("fail", "A STEP", "nested"),

@@ -1,17 +1,19 @@
 //! The invariant that no task is killed and no valid launch is dropped, unless a fault, a call or an operator action in
 //! [`crate::causes`] concerns that task.
 
+mod answers;
+
 use agent_core::message::IncomingMessage;
 use master_core::state::is_terminal;
 use proto::mesos::task_status::{Reason, Source};
 use proto::mesos::{Offer, SlaveId, TaskState, TaskStatus};
 
 use crate::causes::{Cause, ExecutorKey, Subject};
-use crate::checks::{Check, ensure};
 use crate::test_worlds::Words;
 use crate::world::{EPOCH, MILLISECOND, Node, SECOND, World};
 
 const KILLED: &str = "no task is killed without a cause";
+const WRONG_GUESS: &str = "a wrong guess about an executor ends no task";
 const DROPPED: &str = "no valid launch is dropped without a cause";
 
 /// How long an executor that was told to end may still be listed: the shutdown grace period, and the agent's hooks.
@@ -37,14 +39,16 @@ pub struct Launch {
     new_executor: Option<bool>,
     /// When it reached the agent.
     arrived_at: Option<u64>,
-    /// It arrived after its master had lost leadership and was elected again.
-    from_earlier_term: bool,
+    /// While it ran, its agent was asked to start its executor again.
+    met_wrong_guess: bool,
+    docker: bool,
     started_at: Option<u64>,
     /// When a master reported it as lost because its agent disconnected.
     disconnected_at: Option<u64>,
     /// Its process was killed for a cause. A hung step can delay the rest of its end.
     killed: bool,
     ended: bool,
+    reported_unreachable: bool,
 }
 
 impl Launch {
@@ -99,11 +103,13 @@ impl World {
                 id_was_free,
                 new_executor: None,
                 arrived_at: None,
-                from_earlier_term: false,
+                met_wrong_guess: false,
+                docker: step.has("docker"),
                 started_at: None,
                 disconnected_at: None,
                 killed: false,
                 ended: false,
+                reported_unreachable: false,
             });
         }
     }
@@ -118,11 +124,12 @@ impl World {
         for task in tasks {
             let launch = &mut self.launches[launch_of(&task.name)];
             (launch.new_executor, launch.arrived_at) = (new_executor, Some(self.now));
-            launch.from_earlier_term = self.masters.iter().any(|host| {
-                host.info.pid() == from
-                    && host.term.is_some()
-                    && !launch.offer_id.starts_with(&host.info.id)
-            });
+        }
+        if let Some(task) = tasks.first().filter(|_| new_executor == Some(true)) {
+            let executor = self.launches[launch_of(&task.name)].executor.clone();
+            for running in self.check_guess(from, &executor) {
+                self.launches[running].met_wrong_guess = true;
+            }
         }
     }
 
@@ -140,7 +147,12 @@ impl World {
         if !self.may_end(launch, self.now) {
             let (task, agent) = (&launch.task, launch.executor.agent);
             let detail = format!("{task} of {} is killed on a{agent}", launch.scheduler);
-            self.violate(KILLED, detail);
+            let invariant = if launch.met_wrong_guess {
+                WRONG_GUESS
+            } else {
+                KILLED
+            };
+            self.violate(invariant, detail);
         }
         self.launches[index].killed = true;
     }
@@ -148,14 +160,16 @@ impl World {
     /// Called for every status that a framework receives.
     pub fn check_status(&mut self, scheduler: Node, status: &TaskStatus) {
         let (state, source) = (status.state(), status.source());
-        let is_answer = source == Source::Master && status.reason() == Reason::Reconciliation;
-        if is_answer || !(is_terminal(state) || state == TaskState::TaskUnreachable) {
-            return;
-        }
         // The status may have been delayed. Its timestamp is rounded.
         let at = status.timestamp.map_or(self.now, |seconds| {
             ((seconds * SECOND as f64) as u64 + MILLISECOND / 100).saturating_sub(EPOCH)
         });
+        if source == Source::Master && status.reason() == Reason::Reconciliation {
+            return self.require(self.check_answer(scheduler, status, at));
+        }
+        if !is_terminal(state) && state != TaskState::TaskUnreachable {
+            return;
+        }
         // An agent reports on a launch that it never got only when the master asks.
         let needs_no_arrival =
             source == Source::Master || status.reason() == Reason::Reconciliation;
@@ -170,6 +184,7 @@ impl World {
             return;
         };
         self.launches[index].ended |= is_terminal(state);
+        self.launches[index].reported_unreachable |= state == TaskState::TaskUnreachable;
         if status.reason() == Reason::SlaveDisconnected {
             self.launches[index].disconnected_at = Some(at);
         }
@@ -187,33 +202,6 @@ impl World {
             let detail = format!("{task} of {scheduler} is {state}: {message}");
             self.violate(invariant, detail);
         }
-    }
-
-    /// Must hold once the cluster has settled: no launch has vanished without a status.
-    pub fn launches_are_answered(&self) -> Check {
-        let unanswered =
-            |launch: &&Launch| launch.id_was_free && !launch.started() && !launch.ended;
-        let mut launches = self.launches.iter().filter(unanswered);
-        launches.try_for_each(|launch| {
-            let justified = self.may_end(launch, self.now)
-                || self.may_be_dropped(launch, self.now)
-                || self.missed_teardown(launch)
-                // A refusal names only the task ID, and is attributed to the latest launch with it.
-                || self.namesakes(launch).any(|other| {
-                    other.accepted_at > launch.accepted_at && other.started() && other.ended
-                });
-            ensure(justified, DROPPED, || {
-                format!("{} of {} got no status", launch.task, launch.scheduler)
-            })
-        })
-    }
-
-    /// The scheduler had not read yet that its framework was torn down. Or it is a driver, which is never told, and an old
-    /// retry of its first SUBSCRIBE has earned it the offers of a new framework.
-    fn missed_teardown(&self, launch: &Launch) -> bool {
-        let teardown = Subject::Teardown(launch.executor.framework.clone());
-        (self.read_late(launch) || launch.foreign_offer)
-            && self.has_cause(0, launch.accepted_at, |cause| cause.subject == teardown)
     }
 
     fn read_late(&self, launch: &Launch) -> bool {
@@ -245,11 +233,13 @@ impl World {
         decided
             || launch.killed
             || self.arrived_after_loss(launch, at)
-            || self.outlived_term(launch, at)
+            || self.joined_ending_run(launch)
             || self.has_second_copy(launch, at)
             || self.group_is_incomplete(launch, at)
             || self.has_cause(at, at, |cause| match cause.subject {
-                Subject::Agent(agent) => agent == executor.agent && !launch.checkpoint,
+                Subject::Agent(agent) => {
+                    agent == executor.agent && self.was_disconnected(launch, at)
+                }
                 Subject::Scheduler(node) => {
                     node == launch.scheduler && self.failover_expired(node, cause, at)
                 }
@@ -297,12 +287,26 @@ impl World {
             && self.agent_is_returning(launch, at)
     }
 
-    /// The launch is from an earlier term of its master, and the fault that delayed it still has consequences.
-    fn outlived_term(&self, launch: &Launch, at: u64) -> bool {
-        let faults = [Subject::Agent(launch.executor.agent), Subject::Masters];
-        launch.from_earlier_term
-            && self.has_cause(at, at, |cause| {
-                faults.contains(&cause.subject) && Some(cause.from) <= launch.arrived_at
+    /// The master sent the task to an executor run whose SHUTDOWN it had already accepted.
+    fn joined_ending_run(&self, launch: &Launch) -> bool {
+        let starts = self.launches.iter().filter(|other| {
+            other.executor == launch.executor
+                && other.new_executor == Some(true)
+                && other.accepted_at <= launch.accepted_at
+        });
+        let run_began = starts.map(|other| other.accepted_at).max();
+        launch.new_executor == Some(false)
+            && self
+                .shutdown_times(&launch.executor)
+                .any(|at| Some(at) >= run_began)
+    }
+
+    /// Only a task without `checkpoint` is given up for this.
+    fn was_disconnected(&self, launch: &Launch, at: u64) -> bool {
+        let disconnected = Subject::Disconnected(launch.executor.agent);
+        !launch.checkpoint
+            && self.has_cause(launch.accepted_at, at, |cause| {
+                cause.subject == disconnected
             })
     }
 
@@ -365,6 +369,15 @@ impl World {
         self.has_cause(launch.accepted_at, at, |cause| {
             on_its_way.contains(&cause.subject)
         }) || (launch.new_executor == Some(false) && self.executor_was_ending(launch, at))
+            || self.cannot_be_adopted(launch, at)
+    }
+
+    /// The master has forgotten the executor, and that is ending or has other settings.
+    fn cannot_be_adopted(&self, launch: &Launch, at: u64) -> bool {
+        let differs =
+            |other: &Launch| other.executor == launch.executor && other.docker != launch.docker;
+        self.was_forgotten(&launch.executor)
+            && (self.executor_was_ending(launch, at) || self.launches.iter().any(differs))
     }
 
     /// The master has allocated no resources for a new executor, so the agent cannot start one in place of the old.

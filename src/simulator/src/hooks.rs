@@ -26,7 +26,7 @@ pub struct HookHistory {
     labels: BTreeMap<(FrameworkId, String), Labels>,
 }
 
-fn handled_calls(master: &Master, id: &FrameworkId) -> u64 {
+pub fn handled_calls(master: &Master, id: &FrameworkId) -> u64 {
     let counters = master.state().counters.frameworks.get(id);
     counters.map_or(0, |counters| counters.calls.values().sum())
 }
@@ -36,7 +36,7 @@ fn framework_of(hooks: &LaunchHooks) -> FrameworkId {
 }
 
 /// The framework and the type of a call that comes over the framework's current connection.
-fn caller(master: &Master, event: &Event) -> Option<(FrameworkId, call::Type)> {
+pub fn caller(master: &Master, event: &Event) -> Option<(FrameworkId, call::Type)> {
     let (call, from, stream_id) = match event {
         Event::SchedulerCall {
             call, stream_id, ..

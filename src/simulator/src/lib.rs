@@ -13,11 +13,11 @@
 //!
 //! | part | modules |
 //! |---|---|
-//! | scenarios | `scenario` (text form), `generate`, `load` and `container_faults` (from a seed), `shrink`, `steps` (what each line does) |
+//! | scenarios | `scenario` (text form), `generate`, `load`, `launch_faults` and `container_faults` (from a seed), `shrink`, `steps` (what each line does) |
 //! | time and transport | `world`, `network`, `zookeeper`, `faults` |
 //! | hosts of the cores | `masters` (with `core_loop`, `pulse` and `outlets`), `replicas`, `agents`, `containerizer`, `executors`, `schedulers` |
 //! | models | `agent_hooks`, `authentication`, `disk`, `containers`, `custom_executor`, `frameworks`, `hooks`, `operator` |
-//! | invariants | `history` (registry writes), `checks` (the cluster's state), `harm`, `membership` and `causes` (nothing is lost without a cause), `ending` (after the faults) |
+//! | invariants | `history` (registry writes), `checks` (the cluster's state), `harm`, `membership` and `causes` (nothing is lost without a cause), `orders` (kills take effect), `guesses` (forgotten executors), `ending` (after the faults) |
 
 mod agent_hooks;
 mod agents;
@@ -36,14 +36,17 @@ mod faults;
 mod frameworks;
 mod generate;
 mod grammar;
+mod guesses;
 mod harm;
 mod history;
 mod hooks;
+mod launch_faults;
 mod load;
 mod masters;
 mod membership;
 mod network;
 mod operator;
+mod orders;
 mod outlets;
 mod pulse;
 mod random;

@@ -49,6 +49,8 @@ pub const COUNTED: &[&str] = &[
     "task exit",
     "executor crash",
     "executor shutdown",
+    "repeated exit",
+    "wrong guess about an executor",
     "reconciliation",
     "reserve",
     "unreserve",
@@ -144,7 +146,7 @@ impl World {
             ("check", Node::Agent(agent)) => {
                 self.after(node, 0, move |world| world.launch_checks(agent, &step))
             }
-            ("finish" | "crash-executor", Node::Agent(agent)) => {
+            ("finish" | "crash-executor" | "repeat-exit", Node::Agent(agent)) => {
                 self.disturb_container(&step, agent)
             }
             (
@@ -211,7 +213,9 @@ impl World {
         let Some(number) = pick(step, &self.containers_on(agent)) else {
             return;
         };
-        if step.at(0) == "crash-executor" {
+        if step.at(0) == "repeat-exit" {
+            self.repeat_exit(number);
+        } else if step.at(0) == "crash-executor" {
             self.count("executor crash");
             self.record_executor_end(number, Subject::ExecutorEnded);
             self.end_executor(number, 1 << 8);

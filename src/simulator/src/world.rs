@@ -12,6 +12,7 @@ use crate::harm::Launch;
 use crate::history::History;
 use crate::masters::MasterHost;
 use crate::network::Connection;
+use crate::orders::Order;
 use crate::random::hash;
 use crate::test_worlds::Words;
 use crate::zookeeper::ZooKeeper;
@@ -108,6 +109,7 @@ pub struct World {
     pub history: History,
     pub causes: Vec<Cause>,
     pub launches: Vec<Launch>,
+    pub orders: Vec<Order>,
     pub violation: Option<Violation>,
     pub counts: BTreeMap<&'static str, u64>,
     pub tracing: Tracing,
@@ -148,6 +150,7 @@ impl World {
             history: History::default(),
             causes: Vec::new(),
             launches: Vec::new(),
+            orders: Vec::new(),
             violation: None,
             counts: BTreeMap::new(),
             tracing,
