@@ -2,6 +2,8 @@
 //!
 //! The core knows whether a task is pending, queued for its executor or sent. The containerizer knows how far the container is.
 
+use std::collections::BTreeMap;
+
 use agent_core::ids::TaskId;
 use agent_core::state::{Awaited, Executor, ExecutorState, Framework, PendingLaunch};
 use containerizer::{ContainerId, Containerizer, Stage};
@@ -82,6 +84,26 @@ pub fn phases(containerizer: &Containerizer, framework: &Framework) -> Vec<(Task
             .chain(&executor.terminated_tasks)
         {
             all.push((id.clone(), of_sent(containerizer, executor, task)));
+        }
+    }
+    all
+}
+
+/// The progress of the pulls that the framework's tasks wait for.
+pub fn pulls(containerizer: &Containerizer, framework: &Framework) -> BTreeMap<TaskId, String> {
+    let mut all = BTreeMap::new();
+    for executor in framework.executors.values() {
+        if let Some(progress) = containerizer.pull_progress(executor.container.as_str()) {
+            for task in &executor.queued_tasks {
+                all.insert(TaskId::from(&task.task_id), progress.clone());
+            }
+        }
+        for (id, task) in &executor.launched_tasks {
+            if let Some(container) = nested_container(task)
+                && let Some(progress) = containerizer.pull_progress(&container)
+            {
+                all.insert(id.clone(), progress);
+            }
         }
     }
     all

@@ -110,6 +110,12 @@ pub(crate) fn detach_in(work_dir: &Path, id: &ContainerId) -> Result<(), String>
     mounts::detach_below(&directory, false).map_err(|error| format!("Failed to unmount '{}': {}", directory.display(), stout::strerror(&error)))
 }
 
+/// The error of the caller's launch, which was cancelled while it waited for `image`. It tells how far the pull was.
+pub(crate) fn interrupted(image: &str) -> String {
+    let progress = Job::current().timeline.pull().describe().map(|progress| format!(": {progress}"));
+    format!("Container is being destroyed during provisioning of {image}{}", progress.unwrap_or_default())
+}
+
 impl Provisioner {
     /// Chooses a backend that works in `work_dir`. Blocks.
     pub fn new(work_dir: &Path, settings: &Settings) -> Result<Provisioner, String> {
@@ -120,7 +126,7 @@ impl Provisioner {
         })?;
         let backend = Backend::choose(settings.backend.as_deref(), &root)?;
         tracing::info!("Using default backend '{}'", backend.name());
-        let docker = settings.docker.clone().map(|docker| open_store(docker, work_dir, backend)).transpose();
+        let docker = settings.docker.clone().map(|docker| open_store(docker, work_dir, &root, backend)).transpose();
         let docker = docker.map_err(|error| format!("Failed to create image stores: {error}"))?;
         Ok(Provisioner { root, backend, docker, leases: Arc::default(), changing: Arc::new(KeyedLock::new()), remove_errors: AtomicU64::new(0) })
     }
@@ -142,7 +148,7 @@ impl Provisioner {
             }
         };
         let store = store.ok_or_else(|| format!("Unsupported container image type: {}{remedy}", image.r#type().as_str_name()))?;
-        let layers = store.get(image).await?;
+        let layers = store.get(image, &Job::current().timeline.pull()).await?;
 
         let (container, backend) = (self.directory(id), self.backend);
         let directory = container.join("backends").join(backend.name());
@@ -155,7 +161,7 @@ impl Provisioner {
             let _changing = changing.lock(container.clone());
             let layers = wanted.upgrade().ok_or("The launch was cancelled")?;
             record_layers(&container, &layers)?;
-            lock(&leases).entry(container).or_default().add(Lease::clone(&layers));
+            lock(&leases).entry(container).or_default().add(layers.without_paths());
             backend.create(&layers.paths, &target, &directory)
         });
         let ephemeral_volumes = made.await??;
@@ -200,16 +206,16 @@ impl Provisioner {
         }
     }
 
-    /// Starts the periodic checks of stored layers.
+    /// Starts the store's background work.
     pub(crate) fn start_checks(&self, job: Job) {
-        if let Some(store) = self.docker.as_ref().filter(|_| self.backend != Backend::Copy) {
-            tokio::spawn(job.run(store.sweep()));
+        if let Some(store) = self.docker.as_ref() {
+            tokio::spawn(job.run(store.maintain()));
         }
     }
 
     /// Removes all images but `kept` and those that containers use. Blocks.
     pub fn prune(&self, kept: &[Image]) -> Result<(), String> {
-        self.docker.as_ref().map_or(Ok(()), |store| store.prune(kept, &used_layers(&self.root)?))
+        self.docker.as_ref().map_or(Ok(()), |store| store.prune(kept))
     }
 }
 
@@ -218,17 +224,18 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// Blocks.
-fn open_store(mut settings: images::Settings, work_dir: &Path, backend: Backend) -> Result<Store, String> {
+fn open_store(mut settings: images::Settings, work_dir: &Path, root: &Path, backend: Backend) -> Result<Store, String> {
     settings.store_dir = store_dir::choose("docker_store_dir", &settings.store_dir, work_dir, "docker");
-    let host = host::Agent { work_dir: work_dir.to_owned(), store_dir: settings.store_dir.clone() };
+    let host = host::Agent { work_dir: work_dir.to_owned(), provisioner_dir: root.to_owned(), store_dir: settings.store_dir.clone() };
     // A check costs little compared with a copy.
-    Store::open(Arc::new(host), settings, backend.format(), backend == Backend::Copy)
+    let needs = images::Needs { format: backend.format(), always_check: backend == Backend::Copy, max_layers: backend.max_layers(root) };
+    Store::open(Arc::new(host), settings, needs)
 }
 
 /// Adds an image to the `layers` file of a container. Blocks.
 fn record_layers(container: &Path, layers: &Lease) -> Result<(), String> {
     let text = |path: &PathBuf| path.to_string_lossy().into_owned();
-    let mut used = ContainerLayers { paths: layers.paths.iter().map(text).collect(), config: layers.config.as_ref().map(text) };
+    let mut used = ContainerLayers { paths: layers.final_paths.iter().map(text).collect(), config: layers.config.as_ref().map(text) };
     let path = container.join("layers");
     // A container with image volumes has several images, and pruning must spare them all.
     if let Ok(Some(earlier)) = checkpoint::read_message::<ContainerLayers>(&path) {

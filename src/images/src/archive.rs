@@ -9,10 +9,11 @@ use std::sync::Arc;
 
 use proto::mesos::internal::slave::docker::Image;
 
+use crate::error::Error;
 use crate::host::Access;
 use crate::install::Source;
 use crate::pull::{Pull, Tasks};
-use crate::{digest, hdfs, layer, reference, unpack};
+use crate::{digest, hdfs, layer, limits, reference, unpack};
 use contents::{Contents, SavedLayer};
 
 /// The local file with the archive of an image.
@@ -42,7 +43,7 @@ async fn locate(pull: &Pull) -> Result<PathBuf, String> {
 }
 
 /// Stores the layers and the configuration of an image.
-pub async fn fetch(pull: &Arc<Pull>) -> Result<Image, String> {
+pub async fn fetch(pull: &Arc<Pull>) -> Result<Image, Error> {
     let (host, archive) = (pull.host(), locate(pull).await?);
     let create =
         |directory: &Path| std::fs::create_dir(directory).and_then(|()| directory.canonicalize());
@@ -56,7 +57,7 @@ pub async fn fetch(pull: &Arc<Pull>) -> Result<Image, String> {
             stout::strerror(&error)
         )
     })?;
-    unpack::untar(host, &archive, &directory).await?;
+    unpack::image(host, &archive, &directory).await?;
     let asked = reference::without_secret(&pull.reference);
     let saved = host
         .access(Access::Bulk, &directory, move |directory| {
@@ -66,10 +67,14 @@ pub async fn fetch(pull: &Arc<Pull>) -> Result<Image, String> {
 
     let layer_ids =
         layer::without_repeats(saved.layers.iter().map(|layer| layer.id.clone()).collect());
+    limits::check_layers(layer_ids.len(), pull.context.max_layers)?;
+    pull.progress.expect_layers(saved.layers.len(), None);
     let mut tasks = Tasks::default();
     for layer in saved.layers {
         pull.pin(&layer.id);
-        if !pull.context.layers.is_whole(&layer.id).await? {
+        if pull.context.layers.is_whole(&layer.id).await? {
+            pull.progress.note_unpacked();
+        } else {
             tasks.spawn(host, install(Arc::clone(pull), directory.clone(), layer));
         }
     }
@@ -86,7 +91,7 @@ pub async fn fetch(pull: &Arc<Pull>) -> Result<Image, String> {
     Ok(image)
 }
 
-async fn install(pull: Arc<Pull>, directory: PathBuf, layer: SavedLayer) -> Result<(), String> {
+async fn install(pull: Arc<Pull>, directory: PathBuf, layer: SavedLayer) -> Result<(), Error> {
     let SavedLayer { id, path, metadata } = layer;
     // IDs of the oldest format are not digests.
     let expected = id.contains(':').then(|| id.clone());
@@ -102,8 +107,8 @@ async fn install(pull: Arc<Pull>, directory: PathBuf, layer: SavedLayer) -> Resu
         .await??;
     let source = Source {
         archive,
-        owner: pull.staging.clone(),
+        owner: pull.clone(),
         metadata,
     };
-    pull.context.installer.start(&id, source).finish().await
+    pull.install(&id, source).await
 }

@@ -3,7 +3,6 @@
 //! Every server is first asked without credentials, and gets only its own: a redirection carries none along.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,36 +12,30 @@ use proto::json::Value;
 use super::challenge::Challenge;
 use super::credentials::{Credentials, Login};
 use super::manifest::member;
-use super::request::{self, Answer, Failure};
-use crate::Host;
+use super::request::{Answer, Body, Request, origin};
+use crate::curl::{self, Target};
+use crate::error::{Error, Kind};
+use crate::policy::{self, Retry};
+use crate::pull::{Pull, Slot};
+use crate::{limits, location, reference};
 
 const MOST_REDIRECTIONS: usize = 10;
-/// How often a request is repeated.
-const RETRIES: u32 = 5;
-/// The first wait when it names none; doubled each time.
-const BACKOFF: Duration = Duration::from_millis(500);
-/// A server that asks for a longer wait fails the pull at once.
-const LONGEST_WAIT: Duration = Duration::from_secs(120);
 /// Characters of a registry's reason that go into a status.
 const LONGEST_REASON: usize = 500;
 
 /// For one repository.
 #[derive(Clone)]
 pub struct Client {
-    host: Arc<dyn Host>,
-    repository: String,
+    pub pull: Arc<Pull>,
+    /// `https://host:port`
+    pub registry: String,
+    pub repository: String,
     credentials: Credentials,
-    stall_timeout: stout::Duration,
+    slot: Option<Slot>,
+    /// The greatest length that its download has had.
+    furthest: u64,
     /// What each origin has accepted.
     authorizations: BTreeMap<String, String>,
-}
-
-/// `scheme://host:port`
-fn origin(url: &str) -> &str {
-    let start = url.find("://").map_or(0, |at| at + 3);
-    url[start..]
-        .find(['/', '?', '#'])
-        .map_or(url, |end| &url[..start + end])
 }
 
 /// Whether going on to `next` leaves TLS behind.
@@ -52,7 +45,7 @@ fn downgrades(first: &str, next: &str) -> bool {
 
 /// What the body of a refusal says.
 fn reason(body: &[u8]) -> Option<String> {
-    let body = proto::json::parse_value(body).ok()?;
+    let body = limits::parse_json(body).ok()?;
     let found = match member(&body, "errors") {
         Some(Value::Array(errors)) => member(errors.first()?, "message"),
         _ => member(&body, "details"),
@@ -63,62 +56,85 @@ fn reason(body: &[u8]) -> Option<String> {
     Some(message.chars().take(LONGEST_REASON).collect())
 }
 
-/// Anything but 200 is an error with the server's reason.
-async fn succeeded(
-    host: &dyn Host,
-    answer: Answer,
-    purpose: &str,
-    body: &Path,
-) -> Result<Answer, String> {
-    if answer.status == 200 {
-        return Ok(answer);
+/// Anything but the content is an error with the server's reason.
+fn succeeded(answer: Answer, purpose: &str) -> Result<Answer, Error> {
+    if matches!(answer.status, 200 | 206) {
+        Ok(answer)
+    } else {
+        Err(refusal(&answer, purpose))
     }
+}
+
+fn refusal(answer: &Answer, purpose: &str) -> Error {
     let mut text = format!(
         "Unexpected HTTP response '{}' when trying to {purpose}",
         answer.status
     );
-    let body = request::read(host, body).await.unwrap_or_default();
-    text.extend(reason(&body).map(|reason| format!(": {reason}")));
+    text.extend(reason(&answer.body).map(|reason| format!(": {reason}")));
     text.extend(
         answer
             .retry_after
             .map(|wait| format!(" (Retry-After: {} seconds)", wait.as_secs())),
     );
-    Err(text)
+    Error::new(Kind::Refused(answer.status), text)
 }
 
 impl Client {
     /// Nothing is sent yet.
-    pub fn new(
-        host: Arc<dyn Host>,
-        repository: String,
-        credentials: Credentials,
-        stall_timeout: stout::Duration,
-    ) -> Client {
+    pub fn new(pull: &Arc<Pull>, credentials: Credentials) -> Client {
+        let image = reference::without_secret(&pull.reference);
+        let (registry, repository) = location::locate(&pull.context.settings.registry, &image);
         Client {
-            host,
+            pull: Arc::clone(pull),
+            registry,
             repository,
             credentials,
-            stall_timeout,
+            slot: None,
+            furthest: 0,
             authorizations: BTreeMap::new(),
         }
     }
 
-    /// Gets `first` into the file `to`. `purpose` completes "when trying to" in errors.
-    pub async fn get(
-        &mut self,
-        first: &str,
-        accept: &str,
-        to: &Path,
-        purpose: &str,
-    ) -> Result<Answer, String> {
+    pub fn switch_to(&mut self, repository: String) {
+        self.repository = repository;
+        // A token is for one repository.
+        self.authorizations.clear();
+    }
+
+    /// `collection` is `manifests` or `blobs`.
+    pub fn url(&self, collection: &str, name: &str) -> String {
+        format!(
+            "{}/v2/{}/{collection}/{name}",
+            self.registry, self.repository
+        )
+    }
+
+    pub async fn acquire_slot(&mut self) {
+        self.slot = Some(self.pull.slot(&self.registry).await);
+    }
+
+    pub fn release_slot(&mut self) {
+        self.slot = None;
+    }
+
+    /// Waits without a slot.
+    pub async fn pause(&mut self, time: Duration) {
+        self.release_slot();
+        tokio::time::sleep(time).await;
+    }
+
+    /// Returns a successful response for the URL `first`.
+    pub async fn get(&mut self, first: &str, request: Request<'_>) -> Result<Answer, Error> {
+        let purpose = request.purpose;
         let mut url = first.to_owned();
         for _ in 0..MOST_REDIRECTIONS {
-            let known = self.authorizations.get(origin(&url)).map(String::as_str);
-            let mut answer = self.send(&url, accept, known, None, to).await?;
+            let known = self.authorizations.get(origin(&url)).cloned();
+            let mut answer = self
+                .send(Target::get(&url, known.as_deref()), request)
+                .await?;
             // Object storage behind the registry's own address refuses a signed URL that also has credentials.
             if url != first && known.is_some() && matches!(answer.status, 400 | 403) {
-                answer = self.send(&url, accept, None, None, to).await?;
+                answer = self.send(Target::get(&url, None), request).await?;
             }
             // Some registries hide a private repository from strangers and send no challenge.
             if answer.status == 401 || (known.is_none() && matches!(answer.status, 400 | 403 | 404))
@@ -126,29 +142,28 @@ impl Client {
                 let login = if downgrades(first, &url) {
                     None
                 } else {
-                    self.credentials.of(&*self.host, origin(&url)).await
+                    self.credentials.of(self.pull.host(), origin(&url)).await
                 };
                 answer = self
-                    .authenticate(&url, accept, login.as_ref(), answer, to)
+                    .authenticate(&url, request, login.as_ref(), answer)
                     .await?;
             }
             match answer.location.take() {
                 Some(location) => url = location,
-                None => return succeeded(&*self.host, answer, purpose, to).await,
+                None => return succeeded(answer, purpose),
             }
         }
-        Err(format!("Too many redirections when trying to {purpose}"))
+        Err(format!("Too many redirections when trying to {purpose}").into())
     }
 
     /// Asks again with a token for each Bearer challenge, then with the password, until one is accepted.
     async fn authenticate(
         &mut self,
         url: &str,
-        accept: &str,
+        request: Request<'_>,
         login: Option<&Login>,
         refusal: Answer,
-        to: &Path,
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, Error> {
         let challenges = refusal.challenges.clone();
         let bearers = challenges
             .iter()
@@ -160,10 +175,7 @@ impl Client {
         let mut last = Ok(refusal);
         for bearer in bearers.map(Some).chain([None]) {
             let authorization = match (bearer, login) {
-                (Some(challenge), _) => match self
-                    .token(url, challenge, login, &to.with_extension("token"))
-                    .await
-                {
+                (Some(challenge), _) => match self.token(url, challenge, login).await {
                     Ok(token) => format!("Bearer {token}"),
                     Err(error) => {
                         last = Err(error);
@@ -174,7 +186,7 @@ impl Client {
                 (None, _) => break,
             };
             let answer = self
-                .send(url, accept, Some(&authorization), None, to)
+                .send(Target::get(url, Some(&authorization)), request)
                 .await?;
             if answer.status != 401 {
                 self.authorizations
@@ -187,12 +199,11 @@ impl Client {
     }
 
     async fn token(
-        &self,
+        &mut self,
         challenger: &str,
         challenge: &Challenge,
         login: Option<&Login>,
-        to: &Path,
-    ) -> Result<String, String> {
+    ) -> Result<String, Error> {
         let realm = challenge
             .parameters
             .get("realm")
@@ -218,9 +229,17 @@ impl Client {
             }
         }
         for _ in 0..MOST_REDIRECTIONS {
-            let mut answer = self
-                .send(&url, "*/*", basic.as_deref(), form.as_deref(), to)
-                .await?;
+            let target = Target {
+                url: &url,
+                authorization: basic.as_deref(),
+                form: form.as_deref(),
+            };
+            let request = Request {
+                accept: "*/*",
+                purpose: "get a token",
+                body: Body::InMemory(limits::SHORT_BODY_BYTES),
+            };
+            let mut answer = self.send(target, request).await?;
             let Some(location) = answer.location.take() else {
                 let withheld = login.is_some() && downgrades(challenger, realm);
                 let note = if withheld {
@@ -228,17 +247,15 @@ impl Client {
                 } else {
                     ""
                 };
-                succeeded(&*self.host, answer, &format!("GET '{url}'{note}"), to).await?;
-                return read_token(&request::read(&*self.host, to).await?);
+                let answer = succeeded(answer, &format!("GET '{url}'{note}"))?;
+                return Ok(read_token(&answer.body)?);
             };
             if origin(&location) != origin(realm) {
                 (basic, form) = (None, None);
             }
             url = location;
         }
-        Err(format!(
-            "Too many redirections when trying to GET '{realm}'"
-        ))
+        Err(format!("Too many redirections when trying to GET '{realm}'").into())
     }
 
     fn token_query(&self, challenge: &Challenge) -> String {
@@ -261,53 +278,49 @@ impl Client {
     }
 
     /// One request, repeated while the server is busy or the connection breaks.
-    async fn send(
-        &self,
-        url: &str,
-        accept: &str,
-        authorization: Option<&str>,
-        form: Option<&str>,
-        to: &Path,
-    ) -> Result<Answer, String> {
-        let mut headers = vec![("Accept", accept)];
-        headers.extend(authorization.map(|value| ("Authorization", value)));
+    async fn send(&mut self, target: Target<'_>, request: Request<'_>) -> Result<Answer, Error> {
         let mut retries = 0;
         loop {
-            let backoff = BACKOFF * 2u32.pow(retries);
-            let answer =
-                match request::send(&*self.host, url, &headers, form, to, self.stall_timeout).await
-                {
-                    Ok(answer) => answer,
-                    Err(Failure::Transient(error)) if retries < RETRIES => {
-                        tracing::warn!("{error}; retrying in {backoff:?}");
-                        tokio::time::sleep(backoff).await;
-                        retries += 1;
-                        continue;
-                    }
-                    Err(Failure::Transient(error) | Failure::Permanent(error)) => {
-                        return Err(error);
-                    }
-                };
-            let wait = answer.retry_after.unwrap_or(backoff);
-            if !matches!(answer.status, 408 | 429 | 500 | 502..=504)
-                || retries == RETRIES
-                || wait > LONGEST_WAIT
+            self.acquire_slot().await;
+            let result = Box::pin(curl::send(&self.pull, target, request)).await;
+            let (error, retry_after) = match &result {
+                // The GET that follows a failed HEAD has the retries.
+                _ if matches!(request.body, Body::Omitted) => return result,
+                Ok(answer) if answer.status < 400 => return result,
+                Ok(answer) => (refusal(answer, request.purpose), answer.retry_after),
+                Err(error) => (error.clone(), None),
+            };
+            let length = match request.body {
+                Body::Appended(file, _) => file.end().length,
+                Body::Omitted | Body::InMemory(_) => 0,
+            };
+            let wait = match policy::retry(error.kind, retries, retry_after, length > self.furthest)
             {
-                return Ok(answer);
+                Retry::Never => return result,
+                Retry::After(wait) => wait,
+                Retry::Resume => {
+                    self.furthest = length;
+                    tracing::warn!("{error}; resuming after {length} bytes");
+                    self.pull.progress.note_error(&error.message);
+                    return Err(Error::new(Kind::Interrupted, error.message));
+                }
+            };
+            match error.kind {
+                Kind::Refused(status) => tracing::warn!(
+                    "The registry of '{}' responded with {status}; retrying in {wait:?}",
+                    self.repository
+                ),
+                _ => tracing::warn!("{error}; retrying in {wait:?}"),
             }
-            tracing::warn!(
-                "The registry of '{}' responded with {}; retrying in {wait:?}",
-                self.repository,
-                answer.status
-            );
-            tokio::time::sleep(wait).await;
+            self.pull.progress.note_error(&error.message);
+            self.pause(wait).await;
             retries += 1;
         }
     }
 }
 
 fn read_token(body: &[u8]) -> Result<String, String> {
-    let value = proto::json::parse_value(body).map_err(|_| "Parsing the JSON object failed")?;
+    let value = limits::parse_json(body).map_err(|_| "Parsing the JSON object failed")?;
     match member(&value, "token").or_else(|| member(&value, "access_token")) {
         Some(Value::String(token)) => Ok(token.clone()),
         _ => Err("Failed to find token in JSON object".to_owned()),

@@ -15,6 +15,8 @@ const GZIP_WINDOW_BITS: u8 = 16 + 15;
 
 #[derive(Debug, Clone, Copy)]
 pub enum Compression {
+    /// A plain tar archive.
+    None,
     Gzip,
     Zstd,
 }
@@ -22,18 +24,26 @@ pub enum Compression {
 impl Compression {
     /// Blocks.
     pub fn of(archive: &Path) -> Option<Compression> {
-        let mut magic = [0; 4];
-        File::open(archive).ok()?.read_exact(&mut magic).ok()?;
-        match magic {
+        let mut start = Vec::new();
+        File::open(archive)
+            .ok()?
+            .take(512)
+            .read_to_end(&mut start)
+            .ok()?;
+        match start[..] {
             [GZIP_FIRST_BYTE, 0x8b, ..] => Some(Compression::Gzip),
             // A data frame or a skippable frame (RFC 8878).
-            [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18] => Some(Compression::Zstd),
+            [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
+                Some(Compression::Zstd)
+            }
+            _ if start.get(257..262) == Some(b"ustar") => Some(Compression::None),
             _ => None,
         }
     }
 
     pub fn name(self) -> &'static str {
         match self {
+            Compression::None => "tar",
             Compression::Gzip => "gzip",
             Compression::Zstd => "zstd",
         }
@@ -44,6 +54,7 @@ impl Compression {
     pub fn decode(self, input: impl Read, output: impl Write) -> io::Result<u64> {
         let input = BufReader::with_capacity(CHUNK_BYTES, input);
         match self {
+            Compression::None => copy(input, output),
             Compression::Gzip => copy(
                 Gzip {
                     input,

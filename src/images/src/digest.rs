@@ -1,34 +1,68 @@
 //! Whether a file is what its name in a registry, `sha256:<hex>`, says. (Apache Mesos believes the registry.)
 
 use std::fs::File;
-use std::io::Read;
+use std::io::{self, BufReader, Write};
 use std::path::Path;
 
 use sha2::{Digest, Sha256, Sha512};
 
-/// Reads the whole file. Blocks.
-pub fn verify(path: &Path, digest: &str) -> Result<(), String> {
-    let found = match digest.split_once(':') {
-        Some(("sha256", _)) => hash::<Sha256>(path),
-        Some(("sha512", _)) => hash::<Sha512>(path),
-        _ => return Err(format!("Incorrect 'digest' format: {digest}")),
-    };
-    let found = found.map_err(|error| format!("Failed to read blob '{digest}': {}", stout::strerror(&error)))?;
-    let expected = digest.split_once(':').map(|(_, hex)| hex).unwrap_or_default();
-    if found == expected { Ok(()) } else { Err(format!("What was received for '{digest}' has another digest: {found}")) }
+/// Computes a digest of what is written to it.
+#[derive(Clone)]
+pub enum Hasher {
+    Sha256(Sha256),
+    Sha512(Sha512),
 }
 
-fn hash<D: Digest>(path: &Path) -> std::io::Result<String> {
-    let mut file = File::open(path)?;
-    let mut hasher = D::new();
-    let mut buffer = vec![0; 1 << 16];
-    loop {
-        match file.read(&mut buffer)? {
-            0 => break,
-            length => hasher.update(buffer.get(..length).unwrap_or_default()),
+impl Hasher {
+    /// With the algorithm of `digest`.
+    pub fn new(digest: &str) -> Result<Hasher, String> {
+        match digest.split_once(':') {
+            Some(("sha256", _)) => Ok(Hasher::Sha256(Sha256::new())),
+            Some(("sha512", _)) => Ok(Hasher::Sha512(Sha512::new())),
+            _ => Err(format!("Incorrect 'digest' format: {digest}")),
         }
     }
-    Ok(hex(&hasher.finalize()))
+
+    pub fn verify(self, digest: &str) -> Result<(), String> {
+        let found = match self {
+            Hasher::Sha256(hasher) => hex(&hasher.finalize()),
+            Hasher::Sha512(hasher) => hex(&hasher.finalize()),
+        };
+        let expected = digest.split_once(':').map(|(_, hex)| hex).unwrap_or_default();
+        if found == expected { Ok(()) } else { Err(format!("What was received for '{digest}' has another digest: {found}")) }
+    }
+
+    fn update(&mut self, bytes: &[u8]) {
+        match self {
+            Hasher::Sha256(hasher) => hasher.update(bytes),
+            Hasher::Sha512(hasher) => hasher.update(bytes),
+        }
+    }
+}
+
+impl Write for Hasher {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.update(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Reads the whole file. Blocks.
+pub fn verify(path: &Path, digest: &str) -> Result<(), String> {
+    let mut hasher = Hasher::new(digest)?;
+    let read = File::open(path).and_then(|file| io::copy(&mut BufReader::with_capacity(1 << 16, file), &mut hasher));
+    read.map_err(|error| format!("Failed to read blob '{digest}': {}", stout::strerror(&error)))?;
+    hasher.verify(digest)
+}
+
+pub fn verify_bytes(bytes: &[u8], digest: &str) -> Result<(), String> {
+    let mut hasher = Hasher::new(digest)?;
+    hasher.update(bytes);
+    hasher.verify(digest)
 }
 
 /// SHA-256, in hexadecimal digits.

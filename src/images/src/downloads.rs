@@ -1,17 +1,18 @@
 //! Downloads of layers, which pulls share. A pull fails only by its own download: if another's fails or stalls, it starts one.
 
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use proto::docker::spec::ImageReference;
+use tokio::sync::OwnedSemaphorePermit;
 
-use crate::host::{Access, Host};
-use crate::index;
-use crate::registry::Repository;
+use crate::blob::{self, Archive};
+use crate::client::Client;
+use crate::description::Layer;
+use crate::error::Error;
+use crate::owner;
+use crate::progress::Transfer;
 use crate::shared::{Shared, WeakMap};
-use crate::staging::Staging;
 
 /// How long a pull waits for another's download that has stalled, or that uses another registry, which may be slower.
 const MAX_WAIT: Duration = Duration::from_secs(3);
@@ -20,17 +21,14 @@ const MIN_PROGRESS: u64 = 64 << 10;
 /// How many downloads of others a pull tries for one layer.
 const MAX_JOINS: usize = 2;
 
-/// Dropping it cancels the download and deletes the file.
+/// Dropping it cancels the download.
 pub struct Download {
-    work: Shared<()>,
-    pub file: PathBuf,
-    staging: Arc<Staging>,
-    /// The image, with its secret, for which it was started.
-    owner: ImageReference,
+    work: Shared<Arc<Archive>>,
+    transfer: Arc<Transfer>,
+    /// The [`owner::label`] of the pull that started it.
+    owner: String,
     registry: String,
     stalled: AtomicBool,
-    /// Set while the file is hashed, and so does not grow.
-    verifying: Arc<AtomicBool>,
 }
 
 /// By digest.
@@ -38,58 +36,70 @@ pub struct Download {
 pub struct Downloads(WeakMap<Download>);
 
 impl Downloads {
-    /// Returns a verified download.
+    /// Returns a verified archive, which other pulls can share until the download is dropped.
+    /// Waiting for another pull's download holds neither `slot` nor the pull's own.
     pub async fn get(
         &self,
-        repository: &Repository,
-        digest: &str,
-    ) -> Result<Arc<Download>, String> {
-        let pull = &repository.pull;
-        let staging = Staging::create(&pull.context.host, &pull.context.settings.store_dir).await?;
+        mut client: Client,
+        layer: &Layer,
+        mut slot: OwnedSemaphorePermit,
+    ) -> Result<(Arc<Download>, Arc<Archive>), Error> {
+        let pull = Arc::clone(&client.pull);
+        let slots = Arc::clone(slot.semaphore());
+        let transfer = Arc::<Transfer>::default();
+        let digest = &layer.digest;
         let mut joins = 0;
         loop {
+            // A download that began by waiting for a slot would look stalled to others.
+            client.acquire_slot().await;
             let suitable = |other: &Download| {
                 joins < MAX_JOINS
-                    && (joins == 0 || other.registry == repository.registry)
+                    && (joins == 0 || other.registry == client.registry)
                     && other.is_healthy()
-                    && index::may_share(&other.owner, &pull.reference)
+                    && owner::may_share(&other.owner, &pull.reference)
             };
             let download = self.0.find_or_insert(digest, suitable, || {
-                Download::start(repository, digest, &staging)
+                Download::start(&client, layer, &transfer)
             });
-            if Arc::ptr_eq(&download.staging, &staging) {
-                return download.work.result().await.map(|()| download);
+            client.release_slot();
+            pull.progress.follow(digest, &download.transfer);
+            if Arc::ptr_eq(&download.transfer, &transfer) {
+                return download
+                    .work
+                    .result()
+                    .await
+                    .map(|archive| (download, archive));
             }
+            drop(slot);
             tracing::info!(
                 "Image '{}' shares a download of layer '{digest}'",
                 pull.name
             );
-            let succeeded = tokio::select! {
-                result = download.work.result() => result.is_ok(),
-                () = download.until_too_slow(pull.host(), &repository.registry) => false,
+            let archive = tokio::select! {
+                result = download.work.result() => result.ok(),
+                () = download.until_too_slow(&client.registry) => None,
             };
-            if succeeded {
-                return Ok(download);
+            if let Some(archive) = archive {
+                return Ok((download, archive));
             }
+            drop(download);
             joins += 1;
+            slot = Arc::clone(&slots)
+                .acquire_owned()
+                .await
+                .map_err(|error| error.to_string())?;
         }
     }
 }
 
 impl Download {
-    fn start(repository: &Repository, digest: &str, staging: &Arc<Staging>) -> Download {
-        let (file, pull) = (staging.path.join("blob"), &repository.pull);
-        let (mut source, digest, target) = (repository.clone(), digest.to_owned(), file.clone());
-        let verifying = Arc::new(AtomicBool::new(false));
+    fn start(client: &Client, layer: &Layer, transfer: &Arc<Transfer>) -> Download {
+        let work = blob::layer(client.clone(), layer.clone(), Arc::clone(transfer));
         Download {
-            verifying: Arc::clone(&verifying),
-            work: Shared::start(pull.host(), async move {
-                source.blob(&digest, &target, &verifying).await
-            }),
-            file,
-            staging: Arc::clone(staging),
-            owner: pull.reference.clone(),
-            registry: repository.registry.clone(),
+            work: Shared::start(client.pull.host(), work),
+            transfer: Arc::clone(transfer),
+            owner: owner::label(&client.pull.reference),
+            registry: client.registry.clone(),
             stalled: AtomicBool::new(false),
         }
     }
@@ -103,18 +113,14 @@ impl Download {
     }
 
     /// Completes when a pull from `registry` should stop waiting.
-    async fn until_too_slow(&self, host: &dyn Host, registry: &str) {
-        let size = |file: &Path| file.metadata().map_or(0, |file| file.len());
+    async fn until_too_slow(&self, registry: &str) {
         let mut before = 0;
         loop {
             tokio::time::sleep(MAX_WAIT).await;
-            if self.verifying.load(Ordering::Relaxed) {
+            if self.transfer.is_hashing.load(Ordering::Relaxed) {
                 continue;
             }
-            let now = host
-                .access(Access::Brief, &self.file, size)
-                .await
-                .unwrap_or(0);
+            let now = self.transfer.bytes.load(Ordering::Relaxed);
             if now < before + MIN_PROGRESS {
                 return self.stalled.store(true, Ordering::Relaxed);
             }

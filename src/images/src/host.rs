@@ -1,8 +1,9 @@
 //! What the store needs from the agent, which bounds all threads and programs and tracks what each launch waits for.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::pin::Pin;
 
 use launch::program::{Call, Error, Output};
@@ -26,8 +27,12 @@ pub enum Access {
     Brief,
     /// Walking a stored layer.
     Check,
-    /// Hashing, unpacking or syncing.
+    /// Parsing, hashing or unpacking.
     Bulk,
+    /// Writing a part of a download.
+    Download,
+    /// Waiting for the disk.
+    Flush,
     Delete,
 }
 
@@ -69,6 +74,8 @@ pub trait Host: Send + Sync {
 
     /// Creates a directory, unless another user controls its path. Blocks.
     fn make_directory(&self, path: &Path) -> io::Result<()>;
+    /// The layers and configurations that containers have recorded. Blocks.
+    fn used_layers(&self) -> Result<BTreeSet<PathBuf>, String>;
     /// Reads a checkpoint. One that is missing or damaged has no images. Blocks.
     fn read_index(&self, path: &Path) -> Images;
     /// Replaces it atomically. Blocks.

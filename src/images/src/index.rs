@@ -8,17 +8,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use guards::Guard;
 use proto::docker::spec::ImageReference;
 use proto::mesos::internal::slave::docker::{Image, Images};
 
 use crate::host::{Access, Host};
-use crate::reference;
 use crate::shared::lock;
+use crate::{owner, reference};
 
 /// In place of a digest. Names with a second `@` are invalid.
 const UNFINISHED: &str = "@unfinished";
+/// On a busy disk, replacing a file can wait for the writes of other programs.
+const MAX_SAVE_WAIT: Duration = Duration::from_millis(20);
 
 pub struct Index {
     host: Arc<dyn Host>,
@@ -26,21 +29,8 @@ pub struct Index {
     /// Runtime threads take this lock, so the file is written under the other one.
     by_name: Mutex<BTreeMap<String, Image>>,
     writing: Mutex<()>,
-}
-
-/// Whether a layer that was downloaded for `owner` may be used for `asked`. Any manifest can name any layer, so it must be
-/// public, or from the same secret, or from the same repository, whose registry decides who gets a manifest.
-pub fn may_share(owner: &ImageReference, asked: &ImageReference) -> bool {
-    let repository = |of: &ImageReference| {
-        (
-            of.registry.clone(),
-            reference::without_secret(of).repository,
-        )
-    };
-    // Such a version could make the manifest's URL that of another repository.
-    let escapes = reference::version(asked).contains(['/', '%']);
-    reference::secret(owner).is_none_or(|secret| Some(secret) == reference::secret(asked))
-        || (!escapes && repository(owner) == repository(asked))
+    /// When this agent learned the stored version of each name.
+    resolved: Mutex<BTreeMap<String, Instant>>,
 }
 
 /// The names of an image's parts in the directory `layers`.
@@ -54,6 +44,16 @@ fn unfinished(of: &ImageReference) -> ImageReference {
         digest: Some(UNFINISHED.to_owned()),
         ..of.clone()
     }
+}
+
+/// The name without the secret.
+fn public_name(image: &Image) -> String {
+    reference::text(&reference::without_secret(&image.reference))
+}
+
+/// Whether both have one name, whatever their secrets, and different content.
+fn is_other_version(image: &Image, other: &Image) -> bool {
+    !parts(image).eq(parts(other)) && public_name(image) == public_name(other)
 }
 
 impl Index {
@@ -71,15 +71,21 @@ impl Index {
             path,
             by_name: Mutex::new(by_name),
             writing: Mutex::default(),
+            resolved: Mutex::default(),
         }
     }
 
     /// The cached image that may be used for `asked`, which includes the task's secret.
     pub fn find(&self, asked: &ImageReference) -> Option<Image> {
         let public = reference::without_secret(asked);
-        let found = [asked, &public]
-            .into_iter()
-            .find_map(|name| lock(&self.by_name).get(&reference::text(name)).cloned());
+        let found = {
+            let images = lock(&self.by_name);
+            // Earlier releases kept several versions of a name, and did not record which is the latest.
+            let is_current =
+                |image: &&Image| !images.values().any(|other| is_other_version(image, other));
+            let shared = || images.get(&reference::text(&public)).filter(is_current);
+            images.get(&reference::text(asked)).or_else(shared).cloned()
+        };
         if Guard::ImageSecrets.is_on() {
             found
         } else {
@@ -97,9 +103,10 @@ impl Index {
     /// Whether a pull of `asked` may use a stored layer without downloading it.
     pub fn grants(&self, id: &String, asked: &ImageReference) -> bool {
         !Guard::ImageSecrets.is_on()
-            || lock(&self.by_name)
-                .values()
-                .any(|image| image.layer_ids.contains(id) && may_share(&image.reference, asked))
+            || lock(&self.by_name).values().any(|image| {
+                image.layer_ids.contains(id)
+                    && owner::may_share(&owner::label(&image.reference), asked)
+            })
     }
 
     pub fn layers(&self) -> BTreeSet<String> {
@@ -107,6 +114,19 @@ impl Index {
             .values()
             .flat_map(|image| image.layer_ids.clone())
             .collect()
+    }
+
+    /// The layers that belong to no complete image.
+    pub fn unfinished_layers(&self) -> BTreeSet<String> {
+        let images = lock(&self.by_name);
+        let (incomplete, complete): (Vec<&Image>, Vec<&Image>) = images
+            .values()
+            .partition(|image| image.reference.digest.as_deref() == Some(UNFINISHED));
+        let mut ids: BTreeSet<String> = incomplete.into_iter().flat_map(parts).cloned().collect();
+        for id in complete.into_iter().flat_map(parts) {
+            ids.remove(id);
+        }
+        ids
     }
 
     /// Records that a pull of `owner` has received a layer.
@@ -121,7 +141,34 @@ impl Index {
         }
     }
 
-    pub fn add_image(&self, image: Image) {
+    /// Records what a name stood for at the time `resolved`. Older versions are no longer used, whatever their secrets.
+    pub fn add_image(&self, image: Image, resolved: Instant) {
+        let mut times = lock(&self.resolved);
+        let latest = times.entry(public_name(&image)).or_insert(resolved);
+        let others: Vec<Image> = lock(&self.by_name)
+            .values()
+            .filter(|other| is_other_version(&image, other))
+            .cloned()
+            .collect();
+        // A slow pull can end after that of a newer version.
+        if resolved < *latest && !others.is_empty() {
+            return;
+        }
+        *latest = resolved.max(*latest);
+        for outdated in others
+            .iter()
+            .filter(|other| other.reference != image.reference)
+        {
+            // Its owner keeps the right to its layers.
+            for id in &outdated.layer_ids {
+                self.add_layer(&outdated.reference, id);
+            }
+            lock(&self.by_name).remove(&reference::text(&outdated.reference));
+        }
+        self.insert(image);
+    }
+
+    fn insert(&self, image: Image) {
         let (mut images, name) = (
             lock(&self.by_name),
             reference::text(&unfinished(&image.reference)),
@@ -141,12 +188,11 @@ impl Index {
         keeps_image: impl Fn(&str) -> bool,
         keeps_layer: impl Fn(&str) -> bool,
     ) -> BTreeSet<String> {
+        lock(&self.resolved).retain(|name, _| keeps_image(name));
         let mut images = lock(&self.by_name);
         images.retain(|_, image| {
             if image.reference.digest.as_deref() != Some(UNFINISHED) {
-                return keeps_image(&reference::text(&reference::without_secret(
-                    &image.reference,
-                )));
+                return keeps_image(&public_name(image));
             }
             image.layer_ids.retain(|id| keeps_layer(id));
             !image.layer_ids.is_empty()
@@ -154,24 +200,31 @@ impl Index {
         images.values().flat_map(parts).cloned().collect()
     }
 
-    pub async fn save(self: &Arc<Self>) -> Result<(), String> {
+    /// Writes the file, in the background if that is slow.
+    pub async fn save(self: &Arc<Self>) {
         let index = Arc::clone(self);
-        self.host
-            .access(Access::Bulk, &self.path, move |_| index.write())
-            .await?
+        let write = self
+            .host
+            .block(Access::Flush, &self.path, Box::new(move || index.write()));
+        let task = tokio::spawn(
+            self.host
+                .new_job()
+                .run(Box::pin(async move { drop(write.await) })),
+        );
+        let _ = tokio::time::timeout(MAX_SAVE_WAIT, task).await;
     }
 
-    /// Blocks.
-    pub fn write(&self) -> Result<(), String> {
+    /// A failure costs a pull after the next restart. Blocks.
+    pub fn write(&self) {
         let _writing = lock(&self.writing);
         let all = Images {
             images: lock(&self.by_name).values().cloned().collect(),
         };
-        self.host.write_index(&self.path, &all).map_err(|error| {
-            format!(
+        if let Err(error) = self.host.write_index(&self.path, &all) {
+            tracing::warn!(
                 "Failed to save state of Docker images: {}",
                 stout::strerror(&error)
-            )
-        })
+            );
+        }
     }
 }

@@ -1,18 +1,23 @@
-//! The directory `layers`: which layers are in use, and when each was last checked.
+//! The stored layers: where they are, which are in use, and when each was last checked.
 //!
 //! A check walks a layer's files, so launches rely on a recent result. Results are kept in memory only.
 
 use std::collections::HashMap;
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use crate::Format;
+use guards::Held;
+use tokio::sync::{OwnedRwLockReadGuard, RwLock};
+
+use crate::error::Error;
 use crate::host::{Access, Host};
 use crate::layer::{self, Condition, Totals};
-use crate::shared::{WeakMap, lock};
+use crate::shared::{Gauge, WeakMap, lock};
 use crate::staging::Staging;
+use crate::{Format, flush, sync};
 
 /// Protects a layer, a configuration or an image from pruning until all its clones are dropped.
 pub type Pin = Arc<()>;
@@ -27,6 +32,14 @@ pub fn max_age(store_dir: &Path) -> Duration {
     Duration::from_secs(if is_cleaned { 60 } else { 2 * 3600 })
 }
 
+/// A name that no layer has.
+pub fn with_timestamp(name: &str) -> String {
+    format!(
+        "{name}.{}",
+        UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos()
+    )
+}
+
 #[derive(Default)]
 struct Record {
     /// When the last check began, and its result. Damage is not remembered.
@@ -38,6 +51,13 @@ struct Record {
 pub struct Layers {
     pub host: Arc<dyn Host>,
     pub directory: PathBuf,
+    /// Where layers of this boot are until they are flushed.
+    pub unflushed: PathBuf,
+    pub garbage: PathBuf,
+    pub unpacking: Gauge,
+    last_insert: Mutex<Instant>,
+    /// Read while a launch uses a layer's path, and written while the layer moves.
+    places: WeakMap<RwLock<()>>,
     pub format: Format,
     pub pins: WeakMap<()>,
     max_age: Duration,
@@ -47,10 +67,21 @@ pub struct Layers {
 }
 
 impl Layers {
-    pub fn new(host: Arc<dyn Host>, store_dir: &Path, format: Format, max_age: Duration) -> Layers {
+    pub fn new(
+        host: Arc<dyn Host>,
+        store_dir: &Path,
+        boot_id: &str,
+        format: Format,
+        max_age: Duration,
+    ) -> Layers {
         Layers {
             host,
             directory: store_dir.join("layers"),
+            unflushed: store_dir.join(flush::DIRECTORY).join(boot_id),
+            garbage: store_dir.join("gc"),
+            unpacking: Gauge::default(),
+            last_insert: Mutex::new(Instant::now()),
+            places: WeakMap::default(),
             format,
             max_age,
             pins: WeakMap::default(),
@@ -59,9 +90,44 @@ impl Layers {
         }
     }
 
-    /// The directory of a layer's files.
-    pub fn files(&self, id: &str) -> PathBuf {
-        self.directory.join(id).join(self.format.directory())
+    /// Where a layer or a configuration is at this moment. Blocks.
+    pub fn locate(&self, name: &str) -> PathBuf {
+        let unflushed = self.unflushed.join(name);
+        if unflushed.exists() {
+            unflushed
+        } else {
+            self.directory.join(name)
+        }
+    }
+
+    /// Whether the store has this path, even if it is moving. Blocks.
+    fn has(&self, path: &Path) -> bool {
+        self.unflushed.join(path).exists() || self.directory.join(path).exists()
+    }
+
+    /// Keeps a layer or a configuration from moving until the result is dropped.
+    pub async fn hold_in_place(&self, name: &str) -> OwnedRwLockReadGuard<()> {
+        self.places.get_or_default(name).read_owned().await
+    }
+
+    /// Fails while a launch uses the path. Waiting for the lock would make later launches wait too.
+    pub async fn try_lock_for_move(&self, name: &str) -> Option<Box<dyn Send>> {
+        let locked = self.locks.get_or_default(name).lock_owned().await;
+        let place = self.places.get_or_default(name).try_write_owned().ok()?;
+        Some(Box::new((locked, place)))
+    }
+
+    /// For how long nothing has been unpacked.
+    pub fn quiet_time(&self) -> Duration {
+        if self.unpacking.is_raised() {
+            Duration::ZERO
+        } else {
+            lock(&self.last_insert).elapsed()
+        }
+    }
+
+    pub fn forget_check(&self, id: &str) {
+        lock(&self.records).remove(id);
     }
 
     /// The result of a check that began at most `max_age` before `now`.
@@ -103,9 +169,9 @@ impl Layers {
             return Ok(condition);
         }
         let (layers, id) = (Arc::clone(self), id.to_owned());
-        let check = move |directory: &Path| {
+        let check = move |_: &Path| {
             let (_locked, began) = (locked, Instant::now());
-            let condition = layer::check(&directory.join(&id), layers.format);
+            let condition = layer::check(&layers.locate(&id), layers.format);
             layers.record(&id, began, condition);
             condition
         };
@@ -145,60 +211,93 @@ impl Layers {
 
     /// Whether a pull can skip the layer.
     pub async fn is_whole(self: &Arc<Self>, id: &str) -> Result<bool, String> {
-        let files = self.files(id);
+        let layers = Arc::clone(self);
+        let files = Path::new(id).join(self.format.directory());
         let exists = self
             .host
-            .access(Access::Brief, &self.directory, move |_| files.exists())
+            .access(Access::Brief, &self.directory, move |_| layers.has(&files))
             .await?;
         Ok(exists && self.check(id, Instant::now(), self.max_age).await? == Condition::Whole)
     }
 
-    /// Moves `name`, which is synced, from `staging` into the store. It is a layer if it has `totals`, or else a configuration.
+    /// Moves `name` from `staging` into the store. It is a layer if it has `totals`, or else a configuration.
+    /// It was `opened` before it was written.
     pub async fn insert(
         self: &Arc<Self>,
         staging: Arc<Staging>,
         name: &str,
+        opened: File,
         totals: Option<Totals>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let locked = self.locks.get_or_default(name).lock_owned().await;
-        let (layers, name) = (Arc::clone(self), name.to_owned());
-        let insert = move |directory: &Path| {
-            let (_locked, began, target) = (locked, Instant::now(), directory.join(&name));
-            layer::fill_in(&staging.path, directory, &name).map_err(|error| {
-                let source = staging.path.join(&name);
-                format!(
-                    "Failed to move layer from '{}' to '{}': {}",
-                    source.display(),
-                    target.display(),
-                    stout::strerror(&error)
-                )
-            })?;
-            if let Some(totals) = totals {
-                layer::note_whole(&target, layers.format, &totals);
-                layers.record(&name, began, Condition::Whole);
-            }
-            Ok(())
+        let layers = Arc::clone(self);
+        let owned_name = name.to_owned();
+        let insert = move |_: &Path| {
+            let _locked = locked;
+            layers.move_in(&staging.path, owned_name, opened, totals)
         };
-        self.host
+        let inserted = self
+            .host
             .access(Access::Bulk, &self.directory, insert)
-            .await?
+            .await?;
+        inserted.map_err(|error| Error::io(&format!("move layer '{name}' into the store"), &error))
     }
 
-    /// Moves `name` to `target`, unless it is pinned. Blocks.
-    pub fn evict(&self, name: &str, target: &Path) -> io::Result<()> {
+    /// Blocks.
+    fn move_in(
+        self: &Arc<Self>,
+        staging: &Path,
+        name: String,
+        opened: File,
+        totals: Option<Totals>,
+    ) -> io::Result<()> {
+        let began = Instant::now();
+        let source = staging.join(&name);
+        let mut target = self.locate(&name);
+        match target.metadata() {
+            Ok(stored) if stored.is_file() && stored.len() == opened.metadata()?.len() => {}
+            // A repair adds files to a layer that other releases trust, so they must be on disk first.
+            Ok(_) => {
+                sync::tree(&source, &opened)?;
+                layer::fill_in(staging, target.parent().unwrap_or(&self.directory), &name)?;
+            }
+            Err(_) => {
+                layer::fill_in(staging, &self.unflushed, &name)?;
+                target = self.unflushed.join(&name);
+                *lock(&self.last_insert) = Instant::now();
+                flush::schedule(self, name.clone(), opened);
+            }
+        }
+        if let Some(totals) = totals {
+            layer::note_whole(&target, self.format, &totals);
+            self.record(&name, began, Condition::Whole);
+        }
+        Ok(())
+    }
+
+    /// Moves `name` to the garbage, or returns false if it is pinned. Blocks.
+    pub fn evict(&self, name: &str) -> io::Result<bool> {
         if self.pins.contains(name) {
-            return Ok(());
+            return Ok(false);
         }
         let mutex = self.locks.get_or_default(name);
         let _locked = mutex.blocking_lock();
         // From here on, whoever pins the layer finds no record, and waits for the lock.
-        lock(&self.records).remove(name);
+        self.forget_check(name);
         if self.pins.contains(name) {
-            return Ok(());
+            return Ok(false);
         }
-        let source = self.directory.join(name);
-        // Another call may have evicted it.
-        std::fs::rename(&source, target)
-            .or_else(|error| if source.exists() { Err(error) } else { Ok(()) })
+        for directory in [&self.unflushed, &self.directory] {
+            let source = directory.join(name);
+            match std::fs::rename(&source, self.garbage.join(with_timestamp(name))) {
+                // On a full disk, even a new name may not fit.
+                Err(error) if error.kind() == io::ErrorKind::StorageFull => {
+                    Held::trusted(directory)?.remove_all(name)?
+                }
+                Err(error) if source.exists() => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(true)
     }
 }

@@ -1,12 +1,14 @@
-//! The agent's store of Docker images, in the layout that Apache Mesos uses:
+//! The agent's store of Docker images, in the layout that Apache Mesos uses, with two more directories:
 //!
 //! ```text
 //! <docker_store_dir>/storedImages            the images, and the IDs of their layers
 //!                   /layers/<id>/rootfs...   a layer's files, in each `Format`
 //!                   /layers/<id>/json        its metadata, if the image has no configuration
 //!                   /layers/<digest>         an image's configuration
-//!                   /staging                 what is being downloaded or unpacked
+//!                   /staging                 what is being unpacked
 //!                   /gc                      what is being deleted
+//!                   /partial                 downloads of layers
+//!                   /unflushed/<boot ID>     as `layers`, for what may not be on disk yet
 //! ```
 //!
 //! [`Store::get`] returns a [`Lease`] on an image's layers, and pulls those that are missing. The containerizer makes root file
@@ -14,37 +16,57 @@
 //!
 //! | Work | Shared by | Canceled | Module |
 //! |---|---|---|---|
-//! | Pull | Launches with the same image name and secret | When no launch waits | `store`, `registry`, `archive` |
-//! | Download and verify a layer | Pulls that the guard `image_secrets` allows to | When no pull waits | `downloads` |
-//! | Unpack, sync and store a layer | Pulls that have its archive | When no pull has waited for a minute | `install` |
+//! | Pull | Launches with the same image name and secret | A minute after the last launch has left | `jobs`, `registry`, `archive` |
+//! | Download and verify a layer | Pulls that the guard `image_secrets` allows to | When no pull waits | `downloads`, `blob`, `partial` |
+//! | Unpack and store a layer | Pulls that have its archive | When no pull waits | `install` |
+//! | Flush a layer, and move it to `layers` | Nobody waits | Never | `flush` |
 //! | Check a stored layer | Everyone | Never | `layers` |
+//!
+//! `policy` decides on retries, slots and expiry, `owner` on sharing, and `limits` on what a registry may send.
 //!
 //! # Invariants
 //!
-//! * A layer gets its name in `layers` only when it is verified, complete and on disk.
+//! * An archive is unpacked only after its whole digest is verified.
+//! * A layer gets its name in `layers` only when it is complete and on disk.
 //! * Whoever needs a layer pins it before looking for it. Pruning skips pinned layers.
 //! * Apart from writes of `storedImages`, only a single layer's lock is held across file access.
 //!
 //! Upstream: `src/slave/containerizer/mesos/provisioner/docker`.
 
 mod archive;
+mod blob;
 pub mod challenge;
 mod client;
 pub mod credentials;
+mod curl;
 mod decompress;
+mod description;
 mod digest;
 mod downloads;
+mod error;
+mod flush;
 mod hdfs;
 pub mod host;
 mod index;
 mod install;
+mod jobs;
 mod layer;
 mod layers;
+mod lease;
+mod leftovers;
+mod limits;
+mod location;
 mod manifest;
+mod owner;
+mod partial;
+mod policy;
+mod progress;
 mod pull;
 pub mod reference;
 mod registry;
 pub mod request;
+mod resolve;
+pub mod rewrite;
 mod settings;
 mod shared;
 pub mod signed;
@@ -58,5 +80,7 @@ pub mod whiteout;
 
 pub use credentials::Credentials;
 pub use host::Host;
-pub use settings::{Format, Settings};
-pub use store::{Lease, Store};
+pub use lease::Lease;
+pub use progress::Observer;
+pub use settings::{Format, Needs, Settings};
+pub use store::Store;

@@ -1,6 +1,6 @@
 //! Manifests and manifest lists in the formats of OCI and of Docker's schema 2.
 
-use proto::json::Value;
+use proto::json::{Number, Value};
 
 use crate::layer;
 
@@ -48,6 +48,32 @@ pub fn digest_in(value: Option<&Value>) -> Option<String> {
     }
 }
 
+/// The size that a descriptor states. Some tools write 0 if they do not know it.
+pub fn size_in(descriptor: &Value) -> Option<u64> {
+    let size = match member(descriptor, "size")? {
+        Value::Number(Number::Signed(size)) => u64::try_from(*size).ok()?,
+        Value::Number(Number::Unsigned(size)) => *size,
+        _ => return None,
+    };
+    (size > 0).then_some(size)
+}
+
+/// The numbers of a variant such as `v3`, `v8.2` or `power9`. An entry without a variant sorts first.
+fn cpu_level(entry: &Value) -> Vec<u32> {
+    let variant = member(entry, "platform").and_then(|platform| text(member(platform, "variant")?));
+    let number = |part: &str| {
+        part.trim_start_matches(char::is_alphabetic)
+            .parse()
+            .unwrap_or(u32::MAX)
+    };
+    variant
+        .unwrap_or_default()
+        .split_terminator('.')
+        .map(number)
+        .collect()
+}
+
+/// The digest of the entry for this architecture that demands the least of the CPU.
 pub fn for_this_machine(list: &Value) -> Option<String> {
     let architecture = match std::env::consts::ARCH {
         "x86_64" => "amd64",
@@ -69,7 +95,8 @@ pub fn for_this_machine(list: &Value) -> Option<String> {
     digest_in(
         manifests
             .iter()
-            .find(|one| member(one, "platform").is_some_and(fits))
+            .filter(|one| member(one, "platform").is_some_and(fits))
+            .min_by_key(|one| cpu_level(one))
             .or_else(|| manifests.iter().find(for_any)),
     )
 }

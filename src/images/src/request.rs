@@ -1,16 +1,32 @@
-//! Questions to registries, asked with `curl`.
-//!
-//! Upstream: `curl` and `download` in `src/uri/fetchers/docker.cpp`.
+//! Requests to registries, and the headers of their responses.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::time::SystemTime;
 
-use stout::Duration;
+use crate::challenge::{self, Challenge};
+use crate::partial::Partial;
 
-use super::challenge::{self, Challenge};
-use crate::host::{Access, Host};
+/// What stays the same through redirects, challenges and retries.
+#[derive(Clone, Copy)]
+pub(crate) struct Request<'a> {
+    pub accept: &'a str,
+    /// Completes "when trying to" in errors.
+    pub purpose: &'a str,
+    pub body: Body<'a>,
+}
 
-/// What came back; the body is in a file.
+/// Where the body of a successful response goes, and its limit in bytes.
+#[derive(Clone, Copy)]
+pub(crate) enum Body<'a> {
+    /// A HEAD request.
+    Omitted,
+    InMemory(u64),
+    /// Asks for the range that the file lacks.
+    Appended(&'a Arc<Partial>, u64),
+}
+
+/// A response.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Answer {
     /// `200`
@@ -19,108 +35,46 @@ pub struct Answer {
     pub content_type: String,
     /// What the registry wants to know first.
     pub challenges: Vec<Challenge>,
-    /// Where a redirection leads, as a whole URL.
+    /// Where a redirection leads.
     pub location: Option<String>,
     /// How long a busy server wants to be left alone.
     pub retry_after: Option<std::time::Duration>,
+    /// `Docker-Content-Digest`
+    pub digest: Option<String>,
+    /// Only its start, if it went to a file.
+    pub body: Vec<u8>,
 }
 
-/// Why a request has no response.
-#[derive(Debug, PartialEq, Eq)]
-pub enum Failure {
-    /// The connection was refused or broke: a retry may succeed.
-    Transient(String),
-    /// Any other cause.
-    Permanent(String),
+/// `scheme://host:port`
+pub(crate) fn origin(url: &str) -> &str {
+    let start = url.find("://").map_or(0, |at| at + 3);
+    url[start..]
+        .find(['/', '?', '#'])
+        .map_or(url, |end| &url[..start + end])
 }
 
-/// Exit codes of `curl`: no connection, HTTP/2 framing, partial body, TLS handshake, empty reply, send, receive, HTTP/2 stream.
-const TRANSIENT: [i32; 8] = [7, 16, 18, 35, 52, 55, 56, 92];
-
-/// Gets `url` into the file `to`, or posts a percent-encoded `form` to it. Neither they nor headers appear in the list of processes.
-pub async fn send(
-    host: &dyn Host,
-    url: &str,
-    headers: &[(&str, &str)],
-    form: Option<&str>,
-    to: &Path,
-    stall_timeout: Duration,
-) -> Result<Answer, Failure> {
-    if url.contains(|letter: char| letter.is_control() || "\"\\".contains(letter)) {
-        return Err(Failure::Permanent(format!("Invalid URL {url:?}")));
+/// The whole URL for a `Location` in the response to `url`. `curl` removes dot segments.
+pub fn redirect_target(url: &str, location: &str) -> String {
+    let location = location.replace(' ', "%20");
+    if let Some((scheme, rest)) = location.split_once("://")
+        && scheme.bytes().all(|letter| letter.is_ascii_alphanumeric())
+    {
+        return format!("{}://{rest}", scheme.to_ascii_lowercase());
     }
-    let mut config = format!("url = \"{url}\"\n");
-    config.extend(form.map(|form| format!("data = \"{form}\"\n")));
-    // The query of a redirection is often a signature.
-    let url = url.split('?').next().unwrap_or(url);
-    for (name, value) in headers {
-        if value.contains(|letter: char| letter.is_control()) {
-            return Err(Failure::Permanent(format!(
-                "Invalid value of header '{name}'"
-            )));
-        }
-        config += &format!(
-            "header = \"{name}: {}\"\n",
-            value.replace('\\', "\\\\").replace('"', "\\\"")
-        );
+    let origin = origin(url);
+    let path = url[origin.len()..]
+        .split(['?', '#'])
+        .next()
+        .unwrap_or_default();
+    match location.as_bytes() {
+        [b'/', b'/', ..] => format!("{}:{location}", url.split(':').next().unwrap_or_default()),
+        [b'/', ..] => format!("{origin}{location}"),
+        [b'?', ..] => format!("{origin}{path}{location}"),
+        _ => format!(
+            "{origin}{}/{location}",
+            path.rsplit_once('/').unwrap_or_default().0
+        ),
     }
-    let heads = to.with_extension("head");
-    let seconds = (stall_timeout.as_nanos() / 1_000_000_000).to_string();
-    let text = |path: &Path| path.to_string_lossy().into_owned();
-    // The agent's `.curlrc` applies (CA, proxy), except for options that would hide responses or follow redirections.
-    let arguments = [
-        "--no-location",
-        "--no-fail",
-        "--no-include",
-        "--no-verbose",
-        "-s",
-        "-S",
-        "-g",
-        "--proto",
-        "=http,https",
-        "-w",
-        "%{redirect_url}",
-        "-y",
-        &seconds,
-        "-K",
-        "-",
-        "-D",
-        &text(&heads),
-        "-o",
-        &text(to),
-    ];
-    let output = host
-        .run(host.confined("curl").args(arguments).input(config))
-        .await;
-    let output =
-        output.map_err(|error| Failure::Permanent(format!("Failed to execute 'curl': {error}")))?;
-    if !output.status.success() {
-        let message = format!(
-            "Failed to perform 'curl' for '{url}': {}",
-            output.stderr.trim()
-        );
-        let transient = output
-            .status
-            .code()
-            .is_some_and(|code| TRANSIENT.contains(&code));
-        return Err(if transient {
-            Failure::Transient(message)
-        } else {
-            Failure::Permanent(message)
-        });
-    }
-    let answer = parse(&read(host, &heads).await.map_err(Failure::Permanent)?);
-    let location = String::from_utf8(output.stdout)
-        .ok()
-        .filter(|location| !location.is_empty());
-    answer
-        .map(|answer| Answer { location, ..answer })
-        .ok_or_else(|| Failure::Permanent(format!("Unexpected answer for '{url}'")))
-}
-
-/// [`read_short`] on another thread.
-pub(crate) async fn read(host: &dyn Host, path: &Path) -> Result<Vec<u8>, String> {
-    host.access(Access::Brief, path, read_short).await?
 }
 
 /// Reads a file that nobody has reason to make long.
@@ -178,6 +132,10 @@ pub fn parse(heads: &[u8]) -> Option<Answer> {
                         .to_owned()
                 }
                 "www-authenticate" => answer.challenges.extend(challenge::parse(value)),
+                "docker-content-digest" => answer.digest = Some(value.to_owned()),
+                "location" if (300..400).contains(&answer.status) => {
+                    answer.location = Some(value.to_owned())
+                }
                 "retry-after" => answer.retry_after = delay(value),
                 _ => {}
             }
@@ -205,20 +163,23 @@ mod tests {
         assert_eq!(parse(b""), None);
     }
 
-    #[tokio::test]
-    async fn a_header_cannot_smuggle_options() {
-        let answer = send(
-            &crate::tests::Inline,
-            "http://127.0.0.1:1/",
-            &[("A", "b\"\noutput = \"/x")],
-            None,
-            Path::new("/tmp/x"),
-            Duration::ZERO,
-        )
-        .await;
+    #[test]
+    fn a_location_may_be_relative() {
+        for (location, expected) in [
+            ("HTTP://b.test/x", "http://b.test/x"),
+            ("//b.test/x", "https://b.test/x"),
+            ("/x y?from=http://c", "https://a.test/x%20y?from=http://c"),
+            ("?x", "https://a.test/v2/blob?x"),
+            ("../x", "https://a.test/v2/../x"),
+        ] {
+            assert_eq!(
+                redirect_target("https://a.test/v2/blob?a=/b", location),
+                expected
+            );
+        }
         assert_eq!(
-            answer,
-            Err(Failure::Permanent("Invalid value of header 'A'".to_owned()))
+            redirect_target("https://a.test", "@b.test"),
+            "https://a.test/@b.test"
         );
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use tokio::sync::broadcast;
 
-use crate::{Credentials, hdfs, registry};
+use crate::{Credentials, hdfs, location};
 
 /// From the agent's flags.
 #[derive(Debug, Clone)]
@@ -29,13 +29,23 @@ impl Settings {
         if self.registry.starts_with(hdfs::SCHEME) {
             hdfs::directory(&self.registry).map(drop)
         } else {
-            registry::check(&self.registry)
+            location::check(&self.registry)
         }
     }
 
     pub(crate) fn uses_archives(&self) -> bool {
         self.registry.starts_with('/') || self.registry.starts_with(hdfs::SCHEME)
     }
+}
+
+/// What the containerizer's backend needs from the store.
+#[derive(Debug, Clone, Copy)]
+pub struct Needs {
+    pub format: Format,
+    /// No launch relies on an earlier check of its layers.
+    pub always_check: bool,
+    /// How many layers it can combine.
+    pub max_layers: usize,
 }
 
 /// How a stored layer hides files of lower layers.

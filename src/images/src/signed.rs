@@ -2,10 +2,10 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use proto::json::{self, Number, Value};
+use proto::json::{Number, Value};
 
-use super::digest;
 use super::manifest::member;
+use super::{digest, limits};
 
 /// The part of a manifest that has the digest which it was asked for by.
 pub fn verified(manifest: &[u8], expected: &str) -> Result<Vec<u8>, String> {
@@ -24,11 +24,11 @@ fn decoded(object: &Value, name: &str) -> Option<Vec<u8>> {
 
 /// Each signature says where the signatures were put in, and what followed there.
 fn unsigned(manifest: &[u8]) -> Option<Vec<u8>> {
-    let whole = json::parse_value(manifest).ok()?;
+    let whole = limits::parse_json(manifest).ok()?;
     let Value::Array(signatures) = member(&whole, "signatures")? else {
         return None;
     };
-    let header = json::parse_value(&decoded(signatures.first()?, "protected")?).ok()?;
+    let header = limits::parse_json(&decoded(signatures.first()?, "protected")?).ok()?;
     let length = match member(&header, "formatLength")? {
         Value::Number(Number::Signed(length)) => usize::try_from(*length),
         Value::Number(Number::Unsigned(length)) => usize::try_from(*length),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tokio::runtime::Handle;
 
+use crate::error::Error;
 use crate::host::{Access, Host, Job};
 
 /// Dropping it deletes the directory in the background. A restarted agent deletes what is left.
@@ -16,13 +17,12 @@ pub struct Staging {
 }
 
 impl Staging {
-    pub async fn create(host: &Arc<dyn Host>, store_dir: &Path) -> Result<Arc<Staging>, String> {
+    pub async fn create(host: &Arc<dyn Host>, store_dir: &Path) -> Result<Arc<Staging>, Error> {
         let (owner, job, runtime) = (Arc::clone(host), host.new_job(), Handle::current());
         let create = move |store_dir: &Path| {
             let path = nix::unistd::mkdtemp(&store_dir.join("staging/XXXXXX"));
-            let path = path.map_err(|errno| {
-                format!("Failed to create a staging directory: {}", errno.desc())
-            })?;
+            let path =
+                path.map_err(|errno| Error::io("create a staging directory", &errno.into()))?;
             Ok(Arc::new(Staging {
                 path,
                 host: owner,

@@ -4,46 +4,39 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::path::Path;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
 use guards::{Guard, Held};
 use proto::docker::spec::ImageReference;
-use proto::docker::spec::v1::ImageManifest;
 use proto::mesos::internal::slave::docker::Image;
 
-use crate::host::{Access, Host};
-use crate::index::{self, Index};
+use crate::host::{Access, BoxFuture, Host};
+use crate::index::Index;
 use crate::install::Installer;
+use crate::jobs::{Jobs, Order};
 use crate::layer::Condition;
-use crate::layers::{self, Layers, Pin};
-use crate::pull::{Context, Pull};
-use crate::shared::{Shared, WeakMap};
-use crate::{Credentials, Format, Settings, archive, reference, registry};
+use crate::layers::{self, Layers};
+use crate::lease::{self, Lease};
+use crate::pull::{self, Context};
+use crate::shared::WeakMap;
+use crate::{
+    Credentials, Needs, Observer, Settings, flush, leftovers, limits, location, partial, policy,
+    reference,
+};
 
 /// Leaves the disk to the agent's recovery.
 const FIRST_SWEEP: Duration = Duration::from_secs(60);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
-
-/// A stored image, which is not pruned until this is dropped.
-#[derive(Debug, Clone)]
-pub struct Lease {
-    /// The directories of its layers, the lowest first.
-    pub paths: Vec<PathBuf>,
-    /// The file with its configuration.
-    pub config: Option<PathBuf>,
-    /// Its parsed configuration.
-    pub manifest: Arc<ImageManifest>,
-    layer_ids: Vec<String>,
-    pins: Vec<Pin>,
-}
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
+const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 /// The images of one agent.
 pub struct Store {
     context: Arc<Context>,
-    /// By name and secret.
-    pulls: WeakMap<Shared<Lease>>,
+    pulls: Jobs,
+    always_check: bool,
     /// Pins by image name.
     in_use: WeakMap<()>,
 }
@@ -57,14 +50,16 @@ impl fmt::Debug for Store {
 }
 
 impl Store {
-    /// Opens or creates the store. With `always_check`, no launch relies on an earlier check of its layers. Blocks.
-    pub fn open(
-        host: Arc<dyn Host>,
-        settings: Settings,
-        format: Format,
-        always_check: bool,
-    ) -> Result<Store, String> {
+    /// Opens or creates the store. Blocks.
+    pub fn open(host: Arc<dyn Host>, settings: Settings, needs: Needs) -> Result<Store, String> {
         settings.check()?;
+        if let Some(prefix) = location::prefix(&settings.registry) {
+            tracing::warn!(
+                "The path '{prefix}' in --docker_registry is used only for images that the registry does not serve without it"
+            );
+        }
+        let boot_id = std::fs::read_to_string(BOOT_ID)
+            .map_err(|error| format!("Failed to read '{BOOT_ID}': {}", stout::strerror(&error)))?;
         let directory = &settings.store_dir;
         let _ = Held::trusted(directory).and_then(|store| store.remove_all("staging"));
         if let Err(error) = make_directories(&*host, directory) {
@@ -73,29 +68,43 @@ impl Store {
                 directory.display()
             );
         }
-        let max_age = if always_check {
+        let max_age = if needs.always_check {
             Duration::ZERO
         } else {
             layers::max_age(directory)
         };
-        let layers = Arc::new(Layers::new(Arc::clone(&host), directory, format, max_age));
+        let layers = Arc::new(Layers::new(
+            Arc::clone(&host),
+            directory,
+            boot_id.trim(),
+            needs.format,
+            max_age,
+        ));
         let context = Context {
             index: Arc::new(Index::load(Arc::clone(&host), directory)),
             installer: Arc::new(Installer::new(Arc::clone(&layers), directory)),
             downloads: Default::default(),
+            manifests: Default::default(),
+            contended_registries: WeakMap::default(),
+            max_layers: needs.max_layers.min(limits::LAYERS),
             layers,
             host,
             settings,
         };
         Ok(Store {
             context: Arc::new(context),
-            pulls: WeakMap::default(),
+            pulls: Jobs::default(),
+            always_check: needs.always_check,
             in_use: WeakMap::default(),
         })
     }
 
     /// Pulls the image if it is missing or damaged, or if the task asks for that.
-    pub async fn get(&self, image: &proto::mesos::Image) -> Result<Lease, String> {
+    pub async fn get(
+        &self,
+        image: &proto::mesos::Image,
+        observer: &Observer,
+    ) -> Result<Lease, String> {
         let (context, docker) = (&self.context, image.docker.clone().unwrap_or_default());
         let public = parse_name(&docker.name)?;
         let name = reference::text(&public);
@@ -134,17 +143,27 @@ impl Store {
             if let Some(secret) = &docker.config {
                 credentials.extend(Credentials::from_secret(secret)?);
             }
-            let start = || self.start_pull(name, own.clone(), credentials);
-            let pull = self.pulls.find_or_insert(
-                &reference::text(&with_secret),
-                Shared::is_running,
-                start,
-            );
-            pull.result().await.map_err(|error| {
+            let order = Order {
+                name,
+                reference: own.clone(),
+                credentials,
+            };
+            let key = reference::text(&with_secret);
+            let waiter = self.pulls.join(context, &key, &order);
+            let may_be_outdated = !image.cached() && waiter.is_inherited();
+            let mut pulled = waiter.result(observer).await;
+            if may_be_outdated && pulled.is_ok() {
+                pulled = self
+                    .pulls
+                    .join(context, &key, &order)
+                    .result(observer)
+                    .await;
+            }
+            pulled.map_err(|error| {
                 if image.cached() {
-                    self.explain(error, &public, stored.is_some())
+                    self.explain(error.message, &public, stored.is_some())
                 } else {
-                    error
+                    error.message
                 }
             })?
         };
@@ -155,7 +174,7 @@ impl Store {
     /// `None` if the image is damaged.
     async fn cached(&self, image: &Image) -> Result<Option<Lease>, String> {
         let layers = &self.context.layers;
-        let damaged = match lease(layers, image).await {
+        let damaged = match lease::take(layers, image).await {
             Ok(lease) => match layers
                 .find_damaged(&image.layer_ids, Instant::now())
                 .await?
@@ -163,36 +182,16 @@ impl Store {
                 None => return Ok(Some(lease)),
                 Some(id) => layers.directory.join(id),
             },
-            Err(LeaseError::Missing(path)) => path,
-            Err(LeaseError::Other(error)) => return Err(error),
+            Err(lease::Error::Missing(path)) => path,
+            Err(lease::Error::Other(error)) => return Err(error),
         };
         tracing::warn!(
-            "Files of '{}' are missing, so its image is pulled again. Keep --docker_store_dir where no cleaner removes files",
+            "Files of '{}' are missing, so its image is pulled again. Unless the machine rebooted just after the pull, keep --docker_store_dir where no cleaner removes files",
             damaged.display()
         );
         // The same cause may have damaged the other layers.
         image.layer_ids.iter().for_each(|id| layers.suspect(id));
         Ok(None)
-    }
-
-    fn start_pull(
-        &self,
-        name: String,
-        reference: ImageReference,
-        credentials: Credentials,
-    ) -> Shared<Lease> {
-        let context = Arc::clone(&self.context);
-        Shared::start(&*self.context.host, async move {
-            tracing::info!("Pulling image '{name}'");
-            let began = Instant::now();
-            let pulled = fetch(
-                Pull::new(Arc::clone(&context), name, reference).await?,
-                credentials,
-            )
-            .await;
-            let _ = context.settings.pulls.send(began.elapsed());
-            pulled
-        })
     }
 
     /// Adds to the error of a pull why a cached copy was not used.
@@ -217,33 +216,25 @@ impl Store {
         layers.refresh(&lease.layer_ids, Instant::now());
     }
 
-    /// Checks all layers periodically, one at a time, until the store is dropped.
-    pub fn sweep(&self) -> impl Future<Output = ()> + Send + use<> {
+    /// Flushes what an earlier agent left, expires leftovers and checks layers, until the store is dropped.
+    pub fn maintain(&self) -> BoxFuture<'static, ()> {
         let context = Arc::downgrade(&self.context);
-        async move {
-            tokio::time::sleep(FIRST_SWEEP).await;
-            while let Some(context) = context.upgrade() {
-                for id in context.index.layers() {
-                    if context.layers.check(&id, Instant::now(), FIRST_SWEEP).await
-                        == Ok(Condition::Damaged)
-                    {
-                        tracing::info!(
-                            "Layer '{id}' is incomplete; the next launch that needs it pulls it"
-                        );
-                    }
-                }
-                drop(context);
-                tokio::time::sleep(SWEEP_INTERVAL).await;
+        let layers = Arc::clone(&self.context.layers);
+        let always_check = self.always_check;
+        Box::pin(async move {
+            if let Err(error) = flush::recover(&layers).await {
+                tracing::warn!("Failed to recover unflushed layers: {error}");
             }
-        }
+            if always_check {
+                expire_leftovers(&context).await;
+            } else {
+                tokio::join!(expire_leftovers(&context), check_layers(&context));
+            }
+        })
     }
 
-    /// Removes everything except the images in `kept`, the paths in `used`, and what is leased or being pulled. Blocks.
-    pub fn prune(
-        &self,
-        kept: &[proto::mesos::Image],
-        used: &BTreeSet<PathBuf>,
-    ) -> Result<(), String> {
+    /// Removes everything except the images in `kept`, and what containers and pulls use. Blocks.
+    pub fn prune(&self, kept: &[proto::mesos::Image]) -> Result<(), String> {
         let Context {
             host,
             settings,
@@ -251,6 +242,7 @@ impl Store {
             layers,
             ..
         } = &*self.context;
+        let used = host.used_layers()?;
         let mut names = BTreeSet::new();
         for docker in kept.iter().filter_map(|image| image.docker.as_ref()) {
             names.insert(reference::text(&parse_name(&docker.name)?));
@@ -261,32 +253,26 @@ impl Store {
             |id| layers.pins.contains(id),
         );
         // Pruning must work on a full disk. An image that is listed without its layers is pulled again.
-        index
-            .write()
-            .unwrap_or_else(|error| tracing::warn!("{error}"));
+        index.write();
 
-        let failed =
-            |error: std::io::Error| format!("Failed to remove layers: {}", stout::strerror(&error));
-        let now = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default()
-            .as_nanos();
-        let garbage = settings.store_dir.join("gc");
-        for entry in std::fs::read_dir(&layers.directory).map_err(failed)? {
-            let name = entry
-                .map_err(failed)?
-                .file_name()
-                .to_string_lossy()
-                .into_owned();
-            // By name: an earlier agent may have reached the store by another path.
-            if !retained.contains(&name) && !used.iter().flatten().any(|part| part == name.as_str())
+        partial::remove_idle(&settings.store_dir, Duration::ZERO, &layers.pins);
+        // In the order in which layers move, so that none is missed.
+        for name in [&layers.unflushed, &layers.directory]
+            .into_iter()
+            .flat_map(|directory| leftovers::names_in(directory))
+        {
+            // A retired copy has a suffix.
+            let id = name.split('.').next().unwrap_or(&name);
+            if !retained.contains(&name)
+                && !leftovers::is_used(id, &used)
+                && !layers.pins.contains(id)
             {
-                layers
-                    .evict(&name, &garbage.join(format!("{name}.{now}")))
-                    .map_err(failed)?;
+                layers.evict(&name).map_err(|error| {
+                    format!("Failed to remove layers: {}", stout::strerror(&error))
+                })?;
             }
         }
-        empty(&garbage);
+        leftovers::empty_except(&layers.garbage, None);
         Ok(())
     }
 }
@@ -298,121 +284,34 @@ fn parse_name(name: &str) -> Result<ImageReference, String> {
 
 /// Runs before each use, because a cleaner may have removed them. Blocks.
 fn make_directories(host: &dyn Host, store_dir: &Path) -> Result<(), String> {
-    let made = ["staging", "layers", "gc"]
-        .into_iter()
-        .map(|name| store_dir.join(name))
-        .try_for_each(|path| {
-            host.make_directory(&path)?;
-            // Images contain setuid programs.
-            Held::trusted(path)?.chmod(0o700)
-        });
-    made.map_err(|error| {
-        format!(
-            "Failed to create Docker store directory: {}",
-            stout::strerror(&error)
-        )
-    })
+    let paths = ["staging", "layers", "gc"].map(|name| store_dir.join(name));
+    pull::make_private(host, &paths).map_err(|error| error.message)
 }
 
-/// Blocks.
-fn empty(path: &Path) {
-    let Ok(directory) = Held::trusted(path) else {
-        return;
-    };
-    for name in directory
-        .list()
-        .into_iter()
-        .flatten()
-        .flatten()
-        .map(|entry| entry.file_name())
-    {
-        if let Err(error) = directory.remove_all(&name) {
-            tracing::warn!(
-                "Failed to delete '{}': {}",
-                path.join(name).display(),
-                stout::strerror(&error)
-            );
+/// Checks all layers periodically, one at a time.
+async fn check_layers(context: &Weak<Context>) {
+    tokio::time::sleep(FIRST_SWEEP).await;
+    while let Some(context) = context.upgrade() {
+        for id in context.index.layers() {
+            if context.layers.check(&id, Instant::now(), FIRST_SWEEP).await
+                == Ok(Condition::Damaged)
+            {
+                tracing::info!(
+                    "Layer '{id}' is incomplete; the next launch that needs it pulls it"
+                );
+            }
         }
+        drop(context);
+        tokio::time::sleep(SWEEP_INTERVAL).await;
     }
 }
 
-async fn fetch(pull: Arc<Pull>, credentials: Credentials) -> Result<Lease, String> {
-    let context = &pull.context;
-    let image = if context.settings.uses_archives() {
-        archive::fetch(&pull).await?
-    } else {
-        registry::fetch(&pull, credentials).await?
-    };
-    let lease = lease(&context.layers, &image)
-        .await
-        .map_err(|error| match error {
-            LeaseError::Missing(path) => format!("'{}' is missing after the pull", path.display()),
-            LeaseError::Other(error) => error,
-        })?;
-    context.index.add_image(image);
-    context.index.save().await?;
-    Ok(lease)
-}
-
-enum LeaseError {
-    /// A pull would restore this.
-    Missing(PathBuf),
-    Other(String),
-}
-
-/// Pins an image and reads its configuration. Does not look inside the layers.
-async fn lease(layers: &Layers, image: &Image) -> Result<Lease, LeaseError> {
-    let pins = index::parts(image)
-        .map(|name| layers.pins.get_or_default(name))
-        .collect();
-    let layer_ids = image.layer_ids.clone();
-    let top = layer_ids
-        .last()
-        .ok_or_else(|| LeaseError::Other("The image has no layers".to_owned()))?;
-    let paths: Vec<PathBuf> = layer_ids.iter().map(|id| layers.files(id)).collect();
-    let config = image
-        .config_digest
-        .as_ref()
-        .map(|digest| layers.directory.join(digest));
-    let file = config
-        .clone()
-        .unwrap_or_else(|| layers.directory.join(top).join("json"));
-    let read = move |_: &Path| {
-        if let Some(missing) = paths.iter().find(|path| !path.exists()) {
-            return Err(LeaseError::Missing(missing.clone()));
-        }
-        let manifest = Arc::new(read_config(file)?);
-        Ok(Lease {
-            paths,
-            config,
-            manifest,
-            layer_ids,
-            pins,
-        })
-    };
-    layers
-        .host
-        .access(Access::Brief, &layers.directory, read)
-        .await
-        .map_err(LeaseError::Other)?
-}
-
-/// Blocks.
-fn read_config(file: PathBuf) -> Result<ImageManifest, LeaseError> {
-    match std::fs::read(&file) {
-        Ok(text) if !text.is_empty() => proto::json::from_str(&text).map_err(|error| {
-            LeaseError::Other(format!(
-                "Failed to parse docker v1 manifest from '{}': {error}",
-                file.display()
-            ))
-        }),
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(LeaseError::Other(format!(
-                "Failed to read manifest from '{}': {}",
-                file.display(),
-                stout::strerror(&error)
-            )))
-        }
-        _ => Err(LeaseError::Missing(file)),
+async fn expire_leftovers(context: &Weak<Context>) {
+    // After a restart, frameworks get one interval to resume their pulls, even if space is short.
+    let mut space = None;
+    while let Some(current) = context.upgrade() {
+        leftovers::remove_older(&current, policy::leftover_lifetime(space)).await;
+        tokio::time::sleep(EXPIRY_INTERVAL).await;
+        space = current.space().await;
     }
 }

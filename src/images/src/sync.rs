@@ -1,4 +1,4 @@
-//! Flushes pulled files to disk before they get their names in the store, so that a power cut leaves none of them empty.
+//! Flushes pulled files to disk before they get their names in `layers`, so that a power cut leaves none of them empty.
 
 use std::fs::File;
 use std::io;

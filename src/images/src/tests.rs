@@ -1,5 +1,6 @@
 //! A host without limits, and the rules for checks that depend on time.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -66,6 +67,9 @@ impl Host for Inline {
     fn make_directory(&self, path: &Path) -> io::Result<()> {
         fs::create_dir_all(path)
     }
+    fn used_layers(&self) -> Result<BTreeSet<PathBuf>, String> {
+        Ok(BTreeSet::new())
+    }
     fn read_index(&self, _: &Path) -> Images {
         Images::default()
     }
@@ -82,7 +86,13 @@ impl Fixture {
         let path = std::env::temp_dir().join(format!("mesos-layers-{name}-{}", std::process::id()));
         fs::create_dir_all(path.join("layers/a/rootfs")).unwrap();
         fs::write(path.join("layers/a/json"), "{}").unwrap();
-        let layers = Layers::new(Arc::new(Inline), &path, Format::Plain, max_age(&path));
+        let layers = Layers::new(
+            Arc::new(Inline),
+            &path,
+            "boot",
+            Format::Plain,
+            max_age(&path),
+        );
         Fixture(path, Arc::new(layers))
     }
 
@@ -147,10 +157,11 @@ async fn a_check_that_began_after_a_launch_serves_it_despite_later_failures() {
 #[test]
 fn a_layer_is_evicted_only_without_pins() {
     let Fixture(path, layers) = &Fixture::new("pins");
+    fs::create_dir(path.join("gc")).unwrap();
     let pin = layers.pins.get_or_default("a");
-    layers.evict("a", &path.join("evicted")).unwrap();
-    assert!(layers.files("a").exists());
+    layers.evict("a").unwrap();
+    assert!(layers.locate("a").exists());
     drop(pin);
-    layers.evict("a", &path.join("evicted")).unwrap();
-    assert!(!layers.files("a").exists());
+    layers.evict("a").unwrap();
+    assert!(!layers.locate("a").exists());
 }

@@ -1,13 +1,16 @@
 //! Runs `tar`, which lets no name or link in an archive lead out of its directory.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, PipeWriter, Write};
 use std::path::Path;
 
+use launch::program::Call;
 use nix::fcntl::{FcntlArg, fcntl};
 
 use crate::decompress::{self, Compression};
+use crate::error::{Error, Kind};
 use crate::host::{Access, Host, Queue};
+use crate::rewrite::Rewriter;
 
 /// Without `trusted.*` attributes, which control overlayfs.
 const OPTIONS: [&str; 4] = [
@@ -16,11 +19,34 @@ const OPTIONS: [&str; 4] = [
     "--xattrs-include=security.capability",
     "--xattrs-include=user.*",
 ];
-const PIPE_BYTES: i32 = 1 << 20;
+/// How `tar` reports a full disk.
+const DISK_FULL: [&str; 3] = [
+    ": No space left on device",
+    ": Disk quota exceeded",
+    ": Wrote only ",
+];
+pub const PIPE_BYTES: i32 = 1 << 20;
 
 /// Dropping the future ends both `tar` and the decompression.
-pub async fn untar(host: &dyn Host, archive: &Path, directory: &Path) -> Result<(), String> {
+pub async fn layer(host: &dyn Host, archive: &Path, directory: &Path) -> Result<(), Error> {
     let compression = host.access(Access::Brief, archive, Compression::of).await?;
+    untar(host, archive, compression, directory).await
+}
+
+/// The same for the archive of a whole image, which needs no [`Rewriter`].
+pub async fn image(host: &dyn Host, archive: &Path, directory: &Path) -> Result<(), Error> {
+    let compression = host.access(Access::Brief, archive, Compression::of).await?;
+    let compression = compression.filter(|found| !matches!(found, Compression::None));
+    untar(host, archive, compression, directory).await
+}
+
+/// Without a `compression`, `tar` reads the file itself.
+async fn untar(
+    host: &dyn Host,
+    archive: &Path,
+    compression: Option<Compression>,
+    directory: &Path,
+) -> Result<(), Error> {
     let _slot = host.enter(Queue::Unpack).await;
     // By default, tar reads and writes only 10 KiB at a time.
     let blocks = (decompress::CHUNK_BYTES / 512).to_string();
@@ -31,7 +57,7 @@ pub async fn untar(host: &dyn Host, archive: &Path, directory: &Path) -> Result<
         .args([directory])
         .args(["-f"]);
     let Some(compression) = compression else {
-        return host.succeed("tar", tar.args([archive])).await;
+        return run(host, tar.args([archive])).await;
     };
     let failed = |error: io::Error| {
         format!(
@@ -41,15 +67,57 @@ pub async fn untar(host: &dyn Host, archive: &Path, directory: &Path) -> Result<
     };
     let (reader, writer) = io::pipe().map_err(failed)?;
     let _ = fcntl(&writer, FcntlArg::F_SETPIPE_SZ(PIPE_BYTES));
+    let decode = move |archive: &Path| {
+        let mut input = TarInput {
+            pipe: writer,
+            rewriter: Rewriter::default(),
+            buffer: Vec::new(),
+        };
+        let length = compression.decode(File::open(archive)?, &mut input)?;
+        // If `tar` has left, its own result counts.
+        let _ = input.pipe.write_all(&input.rewriter.finish());
+        Ok((length, input.rewriter.unresolved().map(str::to_owned)))
+    };
     let (decoded, unpacked) = tokio::join!(
-        host.access(Access::Bulk, archive, move |archive| compression
-            .decode(File::open(archive)?, writer)),
-        host.succeed("tar", tar.args(["-"]).stdin(reader))
+        host.access(Access::Bulk, archive, decode),
+        run(host, tar.args(["-"]).stdin(reader))
     );
-    // Some builders compress an empty file for an empty layer, which tar rejects on its standard input.
-    if decoded?.map_err(failed)? == 0 {
+    match (decoded?.map_err(failed)?, unpacked) {
+        // Some builders compress an empty file for an empty layer, which tar rejects on its standard input.
+        ((0, _), _) => Ok(()),
+        ((_, Some(path)), Err(error)) => {
+            let message = format!(
+                "{error}; {path:?} is below a symbolic link that leads to no directory of its layer"
+            );
+            Err(Error::new(error.kind, message))
+        }
+        (_, unpacked) => unpacked,
+    }
+}
+
+async fn run(host: &dyn Host, tar: Call) -> Result<(), Error> {
+    host.succeed("tar", tar).await.map_err(|message| {
+        let is_full = DISK_FULL.iter().any(|text| message.contains(text));
+        Error::new(if is_full { Kind::DiskFull } else { Kind::Other }, message)
+    })
+}
+
+/// The standard input of `tar`.
+struct TarInput {
+    pipe: PipeWriter,
+    rewriter: Rewriter,
+    buffer: Vec<u8>,
+}
+
+impl Write for TarInput {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.buffer.clear();
+        self.rewriter.push(bytes, &mut self.buffer);
+        self.pipe.write_all(&self.buffer)?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
         Ok(())
-    } else {
-        unpacked
     }
 }

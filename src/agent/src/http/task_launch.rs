@@ -12,7 +12,7 @@ use libprocess::processes::HelpText;
 use proto::{json, mesos};
 
 use super::{Context, READONLY, recovered};
-use crate::launch_phase::{nested_container, phases};
+use crate::launch_phase::{nested_container, phases, pulls};
 use crate::recovery::to_time;
 
 const USAGE: &str =
@@ -86,7 +86,15 @@ fn list(context: &Context, request: &Request, snapshot: &Arc<Snapshot>) -> Respo
     let (snapshot, now) = (viewer.frameworks(snapshot), to_time(SystemTime::now()));
     let tasks = snapshot.frameworks.values().flat_map(|framework| {
         let phases = phases(&context.containerizer, framework).into_iter();
-        phases.map(|(task, phase)| (&framework.id, task, phase.describe()))
+        let pulls = pulls(&context.containerizer, framework);
+        phases.map(move |(task, phase)| {
+            let (name, text) = phase.describe();
+            let description = match pulls.get(&task) {
+                Some(progress) => format!("{text}: {progress}"),
+                None => text.to_owned(),
+            };
+            (&framework.id, task, (name, description))
+        })
     });
     let body = json::object(|object| {
         object.field("complete", &viewer.sees_all_tasks());
@@ -98,7 +106,7 @@ fn list(context: &Context, request: &Request, snapshot: &Arc<Snapshot>) -> Respo
                     entry.field("framework_id", framework.as_str());
                     entry.field("task_id", task.as_str());
                     entry.field("phase", phase);
-                    entry.field("description", description);
+                    entry.field("description", description.as_str());
                     entry.optional("age", age);
                 });
             }

@@ -57,6 +57,7 @@ struct Record {
     /// How many parts of the launch are in each phase.
     parts: [usize; 4],
     changes: Vec<(SystemTime, Phase)>,
+    pull: images::Observer,
 }
 
 impl Record {
@@ -94,7 +95,13 @@ impl Timeline {
         Self(watch::Sender::new(Record {
             parts: [0; 4],
             changes,
+            pull: images::Observer::default(),
         }))
+    }
+
+    /// Shows the pull that the launch waits for.
+    pub(crate) fn pull(&self) -> images::Observer {
+        self.0.borrow().pull.clone()
     }
 
     /// The present phase, and how long it has lasted.
@@ -147,6 +154,11 @@ impl History {
         {
             timelines.remove(&oldest);
         }
+    }
+
+    pub(crate) fn pull_progress(&self, container: &str) -> Option<String> {
+        let (timelines, _) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        timelines.get(container)?.pull().describe()
     }
 
     /// When each phase of a container's launch began.

@@ -191,6 +191,11 @@ impl Containerizer {
         })
     }
 
+    /// The progress and the last error of the pull that a container waits for.
+    pub fn pull_progress(&self, container: &str) -> Option<String> {
+        self.driver.timelines.pull_progress(container)
+    }
+
     /// When each phase of a container's launch began. Empty if the launch has not begun, or is forgotten.
     pub fn launch_phases(&self, container: &str) -> Vec<(SystemTime, Phase)> {
         self.driver.timelines.phases(container)

@@ -35,6 +35,24 @@ impl Backend {
         if self == Backend::Overlay { images::Format::Overlay } else { images::Format::Plain }
     }
 
+    /// How many layers it can combine for a top-level container below the provisioner's directory `root`.
+    pub fn max_layers(self, root: &Path) -> usize {
+        const KERNEL_LIMIT: usize = 500;
+        if self != Backend::Overlay {
+            return usize::MAX;
+        }
+        // The options of the mount in `lay_over` must fit into a page.
+        let page = nix::unistd::sysconf(nix::unistd::SysconfVar::PAGE_SIZE).ok().flatten().unwrap_or(4096) as usize;
+        let scratch = format!("{}/containers/{id}/backends/overlay/scratch/{id}", root.display(), id = uuid::Uuid::nil());
+        let mut length = format!("lowerdir=,upperdir={scratch}/upperdir,workdir={scratch}/workdir").len();
+        let links = std::env::temp_dir().join("XXXXXX");
+        let fits = |number: &usize| {
+            length += format!("{}/{number}:", links.display()).len();
+            length <= page
+        };
+        (0..KERNEL_LIMIT).take_while(fits).count()
+    }
+
     /// The one that was asked for, or the best one that works in `directory`.
     pub fn choose(name: Option<&str>, directory: &Path) -> Result<Backend, String> {
         let Some(name) = name else {

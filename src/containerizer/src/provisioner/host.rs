@@ -1,5 +1,6 @@
 //! Gives the image store the agent's queues, threads, programs and checkpoints.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
 use std::io;
@@ -16,6 +17,7 @@ use crate::host::program::{self, Call, Error, Output};
 
 pub struct Agent {
     pub work_dir: PathBuf,
+    pub provisioner_dir: PathBuf,
     /// Calls below it share their slots, whatever their paths.
     pub store_dir: PathBuf,
 }
@@ -88,6 +90,10 @@ impl Host for Agent {
 
     fn make_directory(&self, path: &Path) -> io::Result<()> {
         store_dir::make(path, &self.work_dir)
+    }
+
+    fn used_layers(&self) -> Result<BTreeSet<PathBuf>, String> {
+        super::used_layers(&self.provisioner_dir)
     }
 
     fn read_index(&self, path: &Path) -> Images {

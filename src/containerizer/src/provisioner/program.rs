@@ -9,10 +9,15 @@ const MEMORY: u32 = 4 << 20;
 
 /// A call of a program with that limit.
 pub fn confined(name: &str, arguments: &[impl AsRef<std::ffi::OsStr>]) -> Call {
-    // For directories that a layer only implies. The store is closed to other users.
-    let umask = if name == "tar" { "umask 022; " } else { "" };
+    let setup = match name {
+        // The umask is for directories that a layer only implies; the store is closed to other users. A full disk is recognized by its message.
+        "tar" => "umask 022; export LANGUAGE=C; ",
+        // It writes only response headers to a file, and older versions do not limit them.
+        "curl" => "ulimit -c 0; ulimit -f 8192; ",
+        _ => "",
+    };
     let mut command = program::command("sh");
-    command.args(["-c", &format!("{umask}ulimit -v {MEMORY}; exec \"$@\""), "sh", name]).args(arguments);
+    command.args(["-c", &format!("{setup}ulimit -v {MEMORY}; exec \"$@\""), "sh", name]).args(arguments);
     launch::fetcher::without_options(&mut command);
     command.into()
 }

@@ -1,0 +1,157 @@
+//! Downloads one blob, and verifies its digest.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use crate::client::Client;
+use crate::description::Layer;
+use crate::error::{Error, Kind};
+use crate::host::{Access, Host};
+use crate::partial::Partial;
+use crate::progress::{self, Transfer};
+use crate::pull::Pull;
+use crate::request::{Body, Request};
+use crate::{digest, limits, policy};
+
+/// How often a blob with a wrong digest is downloaded again.
+const CORRUPT_RETRIES: u32 = 2;
+
+/// A layer's download. Dropping it deletes the file, unless a later pull can use that.
+pub struct Archive {
+    file: Arc<Partial>,
+    host: Arc<dyn Host>,
+    is_consumed: AtomicBool,
+}
+
+impl Archive {
+    pub fn path(&self) -> PathBuf {
+        self.file.path.clone()
+    }
+
+    pub fn mark_consumed(&self) {
+        self.is_consumed.store(true, Ordering::Relaxed);
+    }
+}
+
+impl Drop for Archive {
+    fn drop(&mut self) {
+        if self.is_consumed.load(Ordering::Relaxed) || self.file.end().length == 0 {
+            Arc::clone(&self.file).discard(&*self.host);
+        }
+    }
+}
+
+pub async fn config(client: &mut Client, digest: &str) -> Result<Vec<u8>, Error> {
+    let pull = Arc::clone(&client.pull);
+    let mut retries = 0;
+    loop {
+        let content = get(client, digest, Body::InMemory(limits::CONFIG_BYTES)).await?;
+        let expected = digest.to_owned();
+        let check = move |_: &Path| {
+            // A layer's archive, passed off as a configuration, would take that layer's name in the store.
+            digest::verify_bytes(&content, &expected)
+                .map(|()| limits::parse_json(&content).map(|_| content))
+        };
+        match pull
+            .host()
+            .access(Access::Bulk, &pull.staging.path, check)
+            .await?
+        {
+            Ok(Ok(content)) => return Ok(content),
+            Ok(Err(error)) => {
+                return Err(format!(
+                    "Failed to parse the manifest: 'config' is not valid JSON: {error}"
+                )
+                .into());
+            }
+            Err(mismatch) => count_mismatch(&pull, &mut retries, mismatch)?,
+        }
+    }
+}
+
+/// Continues an earlier download if this pull may use one.
+pub async fn layer(
+    mut client: Client,
+    layer: Layer,
+    transfer: Arc<Transfer>,
+) -> Result<Arc<Archive>, Error> {
+    let pull = Arc::clone(&client.pull);
+    let host = pull.host();
+    let digest = layer.digest.clone();
+    let image = pull.reference.clone();
+    let claim = move |store_dir: &Path| Partial::claim(store_dir, &digest, &image, transfer);
+    let file = Arc::new(
+        host.access(Access::Download, &pull.context.settings.store_dir, claim)
+            .await??,
+    );
+    let archive = Arc::new(Archive {
+        file: Arc::clone(&file),
+        host: Arc::clone(&pull.context.host),
+        is_consumed: AtomicBool::new(false),
+    });
+    let inherited = file.end().length;
+    if inherited > 0 {
+        tracing::info!(
+            "Resuming the download of layer '{}' after {inherited} bytes",
+            layer.digest
+        );
+    }
+    check_room(&pull, layer.size.unwrap_or(0).saturating_sub(inherited)).await?;
+    let limit = layer.size.unwrap_or(limits::UNSIZED_LAYER_BYTES);
+    let mut retries = 0;
+    let verify = || file.end().hasher.verify(&layer.digest);
+    while verify().is_err() {
+        // Earlier bytes may come from another registry, or have been damaged by a power cut.
+        if file.end().length >= limit {
+            file.clear(host).await?;
+        }
+        match get(&mut client, &layer.digest, Body::Appended(&file, limit)).await {
+            Err(error) if error.kind == Kind::Interrupted => client.pause(policy::BACKOFF).await,
+            Err(error) => return Err(error),
+            Ok(_) => {
+                if let Err(mismatch) = verify() {
+                    file.clear(host).await?;
+                    count_mismatch(&pull, &mut retries, mismatch)?;
+                }
+            }
+        }
+    }
+    Ok(archive)
+}
+
+async fn get(client: &mut Client, digest: &str, body: Body<'_>) -> Result<Vec<u8>, Error> {
+    let url = client.url("blobs", digest);
+    let purpose = format!("download the blob '{digest}'");
+    let request = Request {
+        accept: "*/*",
+        purpose: &purpose,
+        body,
+    };
+    Ok(client.get(&url, request).await?.body)
+}
+
+fn count_mismatch(pull: &Pull, retries: &mut u32, mismatch: String) -> Result<(), Error> {
+    if *retries == CORRUPT_RETRIES {
+        return Err(mismatch.into());
+    }
+    *retries += 1;
+    tracing::warn!("{mismatch}; retrying");
+    pull.progress.note_error(&mismatch);
+    Ok(())
+}
+
+/// Refuses a download that would certainly fill the disk.
+async fn check_room(pull: &Pull, needed: u64) -> Result<(), Error> {
+    match pull.context.space().await {
+        Some(space) if space.free_bytes < needed => {
+            let message = format!(
+                "a layer needs {}, and {} are free",
+                progress::size(needed),
+                progress::size(space.free_bytes)
+            );
+            Err(Error::new(Kind::DiskFull, message))
+        }
+        _ => Ok(()),
+    }
+}
