@@ -51,7 +51,7 @@ impl Isolator for VolumeImage {
             let provisioned = tokio::runtime::Handle::current().block_on(async {
                 tokio::select! {
                     provisioned = self.provisioner.provision(id, image) => provisioned,
-                    () = crate::concurrency::queues::cancelled() => Err("Container is being destroyed during provisioning of an image volume".to_owned()),
+                    () = crate::concurrency::queues::cancelled() => Err(crate::provisioner::interrupted("an image volume")),
                 }
             })?;
             let read_only = if volume.mode() == Mode::Ro { libc::MS_RDONLY } else { 0 };

@@ -89,7 +89,7 @@ async fn root_file_system(provisioner: &Provisioner, launch: &mut Launch) -> Res
         provisioned = provisioner.provision(&launch.container.id, image) => provisioned?,
         () = queues::cancelled() => {
             let name = image.docker.as_ref().map_or("", |docker| &docker.name);
-            return Err(format!("Container is being destroyed during provisioning of image '{name}'"));
+            return Err(crate::provisioner::interrupted(&format!("image '{name}'")));
         }
     };
     let text = |path: &Path| path.to_string_lossy().into_owned();
