@@ -5,7 +5,7 @@ import os
 import shutil
 import tarfile
 
-from . import dockerd
+from . import dockerd, http
 from .cluster import Daemon
 
 NAME, PASSWORD, AUTH = "compat", "secret", "Y29tcGF0OnNlY3JldA=="
@@ -30,6 +30,17 @@ class Registry(Daemon):
         self.spawn(["docker-registry", "serve", self.directory / "config.yml"], dict(os.environ))
         self.until_up(lambda: "listening on" in self.log(), 20, "listens")
         return self
+
+    def push(self, name, manifest, source):
+        """Copies an image from a scripted registry."""
+        def send(method, path, kind="application/octet-stream", body=b""):
+            response = http.request(self.address, method, path, {"Authorization": f"Basic {AUTH}", "Content-Type": kind}, body)
+            assert response.status in (201, 202), response
+            return response
+        for digest in (blob["digest"] for blob in (manifest["config"], *manifest["layers"])):
+            location = send("POST", f"/v2/{name}/blobs/uploads/").header("Location").partition("/v2/")[2]
+            send("PUT", f"/v2/{location}&digest={digest}", body=source.content[digest][1])
+        send("PUT", f"/v2/{name}/manifests/latest", manifest["mediaType"], json.dumps(manifest).encode())
 
 
 def layer(name, below, command, *changes):

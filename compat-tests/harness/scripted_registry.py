@@ -23,6 +23,9 @@ class Request:
     path: str
     authorization: str | None
     body: str
+    method: str = "GET"
+    #: The first byte of the range that it asks for.
+    offset: int = 0
 
 
 def digest(content: bytes) -> str:
@@ -57,6 +60,14 @@ def refusal(status: int, message: str, *headers: tuple[str, str]) -> Response:
     return status, list(headers), json.dumps({"errors": [{"code": "DENIED", "message": message}]}).encode()
 
 
+def ranged(request: Request, blob: bytes, most: int | None = None) -> Response:
+    """The requested range of a blob. The connection breaks after `most` bytes."""
+    headers = [("Content-Length", str(len(blob) - request.offset))]
+    if request.offset:
+        headers.append(("Content-Range", f"bytes {request.offset}-{len(blob) - 1}/{len(blob)}"))
+    return 206 if request.offset else 200, headers, blob[request.offset :][:most]
+
+
 def container(name: str, **docker: object) -> Json:
     return {"type": "MESOS", "mesos": {"image": {"type": "DOCKER", "docker": {"name": name, **docker}}}}
 
@@ -66,6 +77,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def respond(self) -> None:
         request = Request(self.path, self.headers["Authorization"], self.rfile.read(int(self.headers["Content-Length"] or 0)).decode())
+        request.method = self.command
+        request.offset = int(self.headers.get("Range", "0").removeprefix("bytes=").partition("-")[0])
         self.server.requests.append(request)
         status, headers, body = self.server.script(request) or self.server.stored(self.path)
         self.send_response(status)

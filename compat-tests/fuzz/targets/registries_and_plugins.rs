@@ -2,7 +2,7 @@
 //! its addresses in another version.
 #![no_main]
 
-use images::{challenge, request, signed};
+use images::{challenge, request, rewrite, signed};
 use launch::cni::result;
 use libfuzzer_sys::fuzz_target;
 use proto::json::Value;
@@ -12,6 +12,11 @@ const DIGEST_OF_BRACES: &str =
 
 fuzz_target!(|text: &str| {
     let _ = request::parse(text.as_bytes());
+    let _ = request::redirect_target(text, text);
+    let mut rewriter = rewrite::Rewriter::default();
+    let mut archive = Vec::new();
+    rewriter.push(text.as_bytes(), &mut archive);
+    assert!(archive.len() + rewriter.finish().len() >= text.len());
     if let Ok(manifest) = signed::verified(text.as_bytes(), DIGEST_OF_BRACES) {
         assert_eq!(manifest, b"{}");
     }

@@ -13,6 +13,7 @@ from harness import http, scripted_registry
 from harness.docker_tasks import REASON
 from harness.linux_agent import linux_agent
 from harness.scripted_registry import Registry, container, digest, layer, special
+from suites.images.support.pulls import flushed
 
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]
 FLAGS = {"isolation": "filesystem/linux,docker/runtime,volume/image", "image_providers": "docker"}
@@ -100,6 +101,7 @@ def test_emptied_files_in_the_store_are_replaced(site, registry, store, puller, 
     files = layer({"file": f"{puller} {emptied}".encode()})
     image, directory = publish(registry, files), store / "layers" / digest(files)
     site.run("true", image)
+    flushed(store)
     for attribute in os.listxattr(directory) if puller == "an older agent" else []:
         os.removexattr(directory, attribute)
     paths = {"layer": next(directory.glob("*/file")), "config": store / "layers" / registry.manifest(files)["config"]["digest"]}
@@ -113,6 +115,7 @@ def test_an_older_agents_layer_with_only_an_empty_marker_needs_no_registry(site,
     files = layer({"marker": b""}, 0o644)
     image, directory = publish(registry, files), store / "layers" / digest(files)
     site.run("true", image)
+    flushed(store)
     for attribute in os.listxattr(directory):
         os.removexattr(directory, attribute)
     registry.content.clear()
@@ -134,10 +137,11 @@ def mounted(disk):
 
 @pytest.mark.skipif(not shutil.which("mkfs.ext4"), reason="not installed: e2fsprogs")
 @pytest.mark.parametrize("count", [1, 600])
-def test_a_pulled_layer_is_on_the_disk_when_the_power_goes(registry, tmp_path, count):
+def test_a_flushed_layer_is_on_the_disk_when_the_power_goes(registry, tmp_path, count):
     subprocess.run(["mkfs.ext4", "-q", tmp_path / "disk", "32M"], check=True)
     with mounted(tmp_path / "disk") as store, linux_agent(None, docker_store_dir=store, **FLAGS) as site:
         site.run("true", publish(registry, layer({f"data/{number}": b"kept" for number in range(count)})))
+        flushed(store)
         # Commits the journal, and so the names of all files, but not their content.
         with (store / "commit").open("w") as file:
             os.fsync(file)

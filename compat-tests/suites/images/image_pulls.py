@@ -1,7 +1,6 @@
 """Pulls work by layer: what they share, what survives them, and when stored layers are checked."""
 
 import bz2
-import contextlib
 import gzip
 import json
 import os
@@ -9,21 +8,18 @@ import pathlib
 import shutil
 import tarfile
 import threading
-import uuid
 
 import pytest
 
-from harness import cgroups, guarded, http
 from harness.cluster import OurAgent
 from harness.images import AUTH
-from harness.linux_agent import linux_agent, secret
+from harness.linux_agent import linux_agent
 from harness.long import long
 from harness.scripted_registry import MANIFEST, Registry, container, digest, layer, programs, refusal, special
 from harness.waiting import eventually
+from suites.images.support.pulls import FLAGS, REASON, destroy, downloads, flushed, held, login, phase, prune, publish, stored, unique
 
-REASON = cgroups.why_not() or (None if guarded.BUSYBOX else "not installed: busybox")
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("Apache Mesos pulls whole images, and checks no layer")]
-FLAGS = {"isolation": "filesystem/linux,docker/runtime", "image_providers": "docker"}
 
 
 @pytest.fixture(scope="module")
@@ -41,50 +37,6 @@ def site(store):
 def registry():
     with Registry() as made:
         yield made
-
-
-def unique(name="file"):
-    """A layer that no store has. Its file contains its own name."""
-    return layer({name: name.encode(), "unique": uuid.uuid4().bytes})
-
-
-def publish(registry, name, *layers, **docker):
-    return container(registry.publish(name, registry.docker_manifest(*layers)), **docker)
-
-
-def login(registry, auth=AUTH):
-    return secret(json.dumps({"auths": {registry.address: {"auth": auth}}}))
-
-
-def downloads(registry, blob):
-    return sum(request.path.endswith(digest(blob)) for request in registry.requests)
-
-
-def stored(store, blob):
-    return store / "layers" / digest(blob)
-
-
-def prune(site):
-    assert http.post_json(site.agent.address, "/api/v1", {"type": "PRUNE_IMAGES"}).status == 200
-
-
-def destroy(site, task):
-    """Ends a launch as the registration timeout does. Killing only the task would let its pull continue."""
-    run = next(site.agent.work_dir.glob(f"slaves/*/frameworks/*/executors/{task}/runs/latest")).resolve()
-    call = {"type": "KILL_CONTAINER", "kill_container": {"container_id": {"value": run.name}}}
-    assert http.post_json(site.agent.address, "/api/v1", call).status == 200
-    site.reaches(task, "TASK_FAILED")
-
-
-@contextlib.contextmanager
-def held(registry, suffix, response=None):
-    """Requests whose path ends with `suffix` are answered only after the block."""
-    gate = threading.Event()
-    registry.script = lambda request: response if request.path.endswith(suffix) and gate.wait(120) else None
-    try:
-        yield
-    finally:
-        gate.set()
 
 
 def start_download(site, registry, image, blob):
@@ -165,11 +117,12 @@ def interrupt_pull(site, registry, store, **docker):
     """Returns an image and its only new layer that was stored."""
     done, slow = unique("done"), unique()
     image = publish(registry, "interrupted", done, slow, **docker)
-    with held(registry, digest(slow), (500, [], b"")):
+    with held(registry, digest(slow), refusal(403, "stop")):
         task = start_download(site, registry, image, slow)
         eventually(lambda: stored(store, done).exists() and digest(done).encode() in (store / "storedImages").read_bytes(), 30)
         destroy(site, task)
         site.until_idle()
+    eventually(lambda: not list((store / "staging").iterdir()), 30, "the pull has failed")
     registry.script = lambda _: None
     return image, done
 
@@ -195,7 +148,7 @@ def test_unpacking_continues_for_the_next_launch_and_holds_no_download_slot(regi
             destroy(site, task)
             site.until_idle()
             task = site.launch("cat /file", image)
-            site.logs(f"shares a download of layer '{digest(files)}'")
+            eventually(lambda: "0 of 2 layers unpacked" in phase(site, task), 30)
         finally:
             (tmp_path / "go").touch()
         site.reaches(task, "TASK_FINISHED")
@@ -210,6 +163,7 @@ def test_pruning_neither_waits_for_a_pull_nor_removes_its_layers(site, registry,
     with held(registry, digest(slow)):
         task = start_download(site, registry, publish(registry, "new", done, slow, reused), slow)
         eventually(stored(store, done).exists, 30)
+        flushed(store)
         prune(site)
         assert [stored(store, blob).exists() for blob in (abandoned, unused, reused, done)] == [False, False, True, True]
     site.reaches(task, "TASK_FINISHED")
@@ -223,7 +177,7 @@ def test_a_bad_layer_fails_with_its_cause_and_leaves_nothing(site, registry, sto
     registry.content[digest(good)] = "text/plain", unique()
     assert fault in site.refusal(image)
     assert not stored(store, bad).exists()
-    eventually(lambda: not list((store / "staging").iterdir()), 30)
+    eventually(lambda: not [*store.glob("staging/*"), *store.glob(f"partial/{digest(bad)}*"), *store.glob(f"unflushed/*/{digest(bad)}")], 30)
 
 
 def test_unusual_compressed_layers_are_unpacked(site, registry):
@@ -237,6 +191,7 @@ def damage(site, registry, store):
     """Returns an image, and its layer that has lost /file since the last check."""
     image = publish(registry, "damaged", files := unique())
     site.run("true", image)
+    flushed(store)
     next(stored(store, files).glob("*/file")).unlink()
     return image, files
 
@@ -276,6 +231,7 @@ def test_other_releases_use_our_store_and_we_use_theirs(registry, tmp_path, monk
     with linux_agent(None, **flags) as site:
         site.run("true", ours)
         interrupted, done = interrupt_pull(site, registry, tmp_path)
+        flushed(tmp_path)
     del registry.content["/v2/ours/manifests/latest"]
     with monkeypatch.context() as patch:
         if other == "released":

@@ -20,6 +20,7 @@ from harness.images import AUTH
 from harness.linux_agent import LinuxAgent, linux_agent, secret
 from harness.scripted_registry import Registry, container, digest, layer, programs
 from harness.waiting import eventually
+from suites.images.support.pulls import flushed
 
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("1.11.0 has none of these guards")]
 NOBODY = 65534
@@ -55,6 +56,7 @@ def test_what_a_cleaner_removed_is_pulled_again_beside_running_tasks(site: Linux
     image = container(registry.publish("holes", registry.manifest(files)))
     running = site.launch("while [ -e /etc/kept ]; do sleep 0.1; done", image)
     site.reaches(running, "TASK_RUNNING")
+    flushed(store)
     next(store.rglob("motd")).unlink()
     registry.requests.clear()
     site.reaches(site.launch("false", image), "TASK_FAILED")

@@ -20,6 +20,7 @@ from harness.updates import acknowledge_all
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.v1_tasks import dev
 from harness.waiting import eventually
+from suites.images.support.pulls import flushed
 
 ROOT, PORT = f"compat-images-{os.getpid()}", free_port(keep=True)
 STORE, ARCHIVES = SCRATCH / f"{ROOT}-store", SCRATCH / f"{ROOT}-archives"
@@ -193,9 +194,11 @@ def test_a_task_and_its_files_outlive_their_agent(cluster, v1):
 
 def test_the_store_is_laid_out_as_agents_of_apache_mesos_expect(cluster, v1, golden):
     run(v1, cluster, "true")
+    flushed(STORE)
+    top = sorted(set(os.listdir(STORE)) - {"partial", "unflushed"})
     layers = sorted((STORE / "layers").iterdir(), key=lambda path: path.is_dir())
     assert all(path.name.startswith("sha256:") for path in layers), layers
-    golden.check("the store", {"top": sorted(p.name for p in STORE.iterdir()), "files": [p.is_file() for p in layers].count(True) > 0,
+    golden.check("the store", {"top": top, "files": [p.is_file() for p in layers].count(True) > 0,
                                "directories": sorted({name for p in layers if p.is_dir() for name in os.listdir(p)})})
 
 

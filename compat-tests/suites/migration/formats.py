@@ -6,13 +6,15 @@ import types
 
 import pytest
 
-from formats import access, cluster as clusters, containers as boxes, xfs
+from formats import access, cluster as clusters, containers as boxes, pulls, xfs
 from formats.machine import HOME, own_network, unpack, why_not
 from harness import http
 from harness.cgroups import disposable
+from harness.linux_agent import LinuxAgent
 from harness.messages import make
 from harness.pid_scheduler import PidScheduler
 from harness.resource_provider import disks, subscribed
+from harness.scripted_registry import Registry, digest, ranged
 from harness.storage import find, perform
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
@@ -244,6 +246,27 @@ def test_a_container_with_the_hosts_dns_and_a_current_seccomp_profile_is_cleaned
     machine.agent("agent", wait=False, cgroups_root=root).until(lambda: not any(path.exists() for path in files), 30, "has cleaned up")
     machine.kill()
     boxes.remove_groups(root)
+
+
+@pytest.mark.skipif(bool(boxes.why_not()), reason=str(boxes.why_not()))
+@pytest.mark.parametrize("rebooted", [False, True], ids=["restart", "reboot"])
+@pytest.mark.parametrize("format", formats_with("pulls"))
+def test_half_a_download_is_resumed_and_an_unflushed_layer_is_kept_until_a_reboot(opened, format, rebooted):
+    machine, _ = opened(format, "pulls", rebooted=rebooted)
+    try:
+        with Registry(pulls.REGISTRY_PORT) as registry:
+            unflushed, partial = pulls.publish(registry)
+            registry.script = lambda request: ranged(request, pulls.PARTIAL) if digest(pulls.PARTIAL) in request.path else None
+            machine.master()
+            site = LinuxAgent(machine.agent("agent", cgroups_root=pulls.ROOT))
+            site.run("grep unflushed /file", unflushed)
+            site.run("grep -c partial /file", partial)
+            offsets = [[request.offset for request in registry.requests if digest(blob) in request.path] for blob in (pulls.UNFLUSHED, pulls.PARTIAL)]
+            assert offsets == [[0] if rebooted else [], [pulls.RECEIVED]]
+            eventually(lambda: not list(machine.directory.glob("agent/store/unflushed/*/*")), 60, "nothing is left unflushed")
+    finally:
+        machine.kill()
+        boxes.remove_groups(pulls.ROOT)
 
 
 def returned(machine, about, start_agent):

@@ -13,7 +13,7 @@ from harness.cluster import REPOSITORY, scratch
 from ..large.figures import Rounds, cell, figure, median
 from ..masters import ROUNDS
 from ..working_day.tables import print_table
-from . import image, rows
+from . import image, pulls, rows
 
 SIDES = {"upstream": "1.11.0", "docker": "Docker", "ours": "ours"}
 AGENTS = ("upstream", "ours")
@@ -21,6 +21,8 @@ AGENTS = ("upstream", "ours")
 GROUPS = {
     "day": (f"{rows.SERVICES} services with a TCP check", AGENTS),
     "starts": ("Starts", tuple(SIDES)),
+    "busy_disk": ("Beside a task that writes", AGENTS),
+    "slow_link": (f"A shared link over which the image needs three timeouts, and up to {pulls.ATTEMPTS} launches", AGENTS),
     "neighbors": ("A short task beside others", AGENTS),
     "checks": ("One check, as CPU time in the container", ("ours",)),
     "sandboxes": (f"A restart with {rows.SANDBOXES:,} old sandboxes", AGENTS),
@@ -29,7 +31,11 @@ GROUPS = {
 LIMITS = [
     (rows.WARM, "upstream", 0.4),
     (rows.WARM, "docker", 0.5),
-    (rows.COLD, "upstream", 0.9),
+    (rows.COLD, "upstream", 0.75),
+    (pulls.BUSY_LARGE, "upstream", 1.0),
+    (pulls.BUSY_TINY, "upstream", 1.0),
+    (pulls.FAILED, None, pulls.ATTEMPTS - 1),
+    (pulls.TRANSFERRED, None, 1.1),
     (rows.GROWTH, None, 1.5),
     (rows.CHECK_RATIO, None, 3),
     (rows.MORE_CPU, None, 1000),
@@ -83,7 +89,7 @@ def agent_day() -> int:
         (title, sides), layers = GROUPS[group], scratch("layers")
         try:
             image.build_small(layers)
-            if group == "starts":
+            if group in ("starts", "busy_disk"):
                 title += f"; the large image has {image.build_large(layers)}"
             if results := measure(group, [side for side in sides if side in wanted], layers):
                 is_within &= report(title, results)

@@ -37,7 +37,7 @@ def real_files() -> dict[str, int]:
 
 
 def write_layer(directory: pathlib.Path, number: int, archive: bytes) -> None:
-    (directory / f"{number}-{digest(archive)}").write_bytes(gzip.compress(archive, 6))
+    (directory / f"{number}-{digest(archive)}").write_bytes(gzip.compress(archive, 6, mtime=0))
 
 
 def build_small(directory: pathlib.Path) -> None:
@@ -81,6 +81,15 @@ def push(address: str, name: str, layers: list[pathlib.Path]) -> None:
         "layers": [blob("image.rootfs.diff.tar.gzip", path.read_bytes()) for path in layers],
     }
     send("PUT", f"/v2/{name}/manifests/latest", json.dumps(manifest).encode(), kind)
+
+
+def push_more(address: str, name: str, directory: pathlib.Path, archives: list[bytes]) -> None:
+    """Pushes the small image with these layers on top. `directory` must not exist."""
+    directory.mkdir()
+    build_small(directory)
+    for number, archive in enumerate(archives, 1):
+        write_layer(directory, number, archive)
+    push(address, name, sorted(directory.iterdir()))
 
 
 def serve(directory: pathlib.Path) -> str:

@@ -22,7 +22,7 @@ SMALL, LARGE = container("bench/small"), container("bench/large")
 class Node:
     """The master and the executors are always ours."""
 
-    def __init__(self, side: str, registry: str, directory: pathlib.Path) -> None:
+    def __init__(self, side: str, registry: str, directory: pathlib.Path, timeout_seconds: int = 300) -> None:
         flags = {
             "launcher": "linux",
             "isolation": "cgroups/cpu,cgroups/mem,filesystem/linux,docker/runtime,disk/du",
@@ -33,7 +33,7 @@ class Node:
             "docker_config": json.dumps({"auths": {f"http://{registry}": {"auth": images.AUTH}}}),
             "docker_store_dir": directory / "store",
             "resources": "cpus:1000;mem:640000;disk:100000",
-            "executor_registration_timeout": "5mins",
+            "executor_registration_timeout": f"{timeout_seconds}secs",
             "executor_reregistration_timeout": "5secs",
             "registration_backoff_factor": "10ms",
             "gc_disk_headroom": 0,
@@ -96,16 +96,23 @@ class Node:
             history.ended_run(self.agent.work_dir, name)
         self.settle()
 
+    def run_true(self, name: str, image: Json) -> tuple[Json, float]:
+        """The terminal status, and the ms from ACCEPT to it."""
+        since = self.batch.scheduler.mark()
+        self.launch([name], "true", container=image)
+        status = self.batch.scheduler.update_to(name, ENDED, since, seconds=300)
+        wall = (time.monotonic() - self.accepted) * 1000
+        self.batch.seen = self.batch.scheduler.mark()
+        return status, wall
+
     def short(self, image: Json, times: int = 7) -> tuple[float, float]:
         """Runs `true`. Medians in ms: the agent's CPU time with the cleanup, and the time from ACCEPT to TASK_FINISHED."""
         used, wall = [], []
         for name in itertools.islice(self.names, times):
-            before, since = self.cpu(), self.batch.scheduler.mark()
-            self.launch([name], "true", container=image)
-            status = self.batch.scheduler.update_to(name, ENDED, since, seconds=300)
-            wall.append((time.monotonic() - self.accepted) * 1000)
+            before = self.cpu()
+            status, elapsed = self.run_true(name, image)
+            wall.append(elapsed)
             assert status["state"] == "TASK_FINISHED", status
-            self.batch.seen = self.batch.scheduler.mark()
             history.ended_run(self.agent.work_dir, name)
             self.settle(0.05)
             used.append(self.cpu() - before)

@@ -20,7 +20,7 @@ from harness.waiting import eventually
 
 from ..large.figures import Figures, Rounds
 from ..masters import ROUNDS
-from . import image, kernel
+from . import image, kernel, pulls
 from .node import LARGE, SMALL, Node
 
 SERVICES = int(os.environ.get("BENCH_SERVICES", "100"))
@@ -177,6 +177,10 @@ def main(group: str, side: str, layers: str, scratch: str) -> Rounds:
     registry, directory = image.serve(pathlib.Path(layers)), pathlib.Path(scratch)
     if side == "docker":
         return docker_starts(registry, directory)
+    if group == "slow_link":
+        return pulls.slow_link(side, registry, directory)
+    if group == "busy_disk":
+        return pulls.busy_disk(side, registry, directory)
     groups = {"day": day, "starts": starts, "neighbors": neighbors, "checks": checks, "sandboxes": sandboxes}
     return groups[group](Node(side, registry, directory))
 

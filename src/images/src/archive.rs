@@ -4,26 +4,57 @@
 
 mod contents;
 
+use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use proto::mesos::internal::slave::docker::Image;
 
 use crate::error::Error;
 use crate::host::Access;
 use crate::install::Source;
+use crate::progress::Transfer;
 use crate::pull::{Pull, Tasks};
 use crate::{digest, hdfs, layer, limits, reference, unpack};
 use contents::{Contents, SavedLayer};
+
+/// Reports the progress of a program that writes to the staging directory, so that no launch adopts one that hangs.
+async fn report_growth(pull: &Pull) -> Infallible {
+    let _open = pull.progress.open_requests.raise();
+    pull.progress.note_traffic();
+    let transfer = Arc::<Transfer>::default();
+    let size = |directory: &Path| -> u64 {
+        let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+        entries
+            .flat_map(|entry| entry.metadata())
+            .map(|file| file.len())
+            .sum()
+    };
+    loop {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let bytes = pull
+            .host()
+            .access(Access::Brief, &pull.staging.path, size)
+            .await
+            .unwrap_or(0);
+        if transfer.bytes.swap(bytes, Ordering::Relaxed) != bytes {
+            pull.progress.follow(&pull.name, &transfer);
+            pull.progress.note_traffic();
+        }
+    }
+}
 
 /// The local file with the archive of an image.
 async fn locate(pull: &Pull) -> Result<PathBuf, String> {
     let (settings, name) = (&pull.context.settings, &pull.name);
     if settings.registry.starts_with(hdfs::SCHEME) {
         let copy = pull.staging.path.join("archive.tar");
-        return hdfs::download(pull.host(), settings, name, &copy)
-            .await
-            .map(|()| copy);
+        return tokio::select! {
+            copied = hdfs::download(pull.host(), settings, name, &copy) => copied.map(|()| copy),
+            never = report_growth(pull) => match never {},
+        };
     }
     let archive = PathBuf::from(format!(
         "{}/{name}.tar",

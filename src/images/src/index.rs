@@ -142,7 +142,8 @@ impl Index {
     }
 
     /// Records what a name stood for at the time `resolved`. Older versions are no longer used, whatever their secrets.
-    pub fn add_image(&self, image: Image, resolved: Instant) {
+    /// If a newer version is stored, returns the time of that instead.
+    pub fn add_image(&self, image: Image, resolved: Instant) -> Option<Instant> {
         let mut times = lock(&self.resolved);
         let latest = times.entry(public_name(&image)).or_insert(resolved);
         let others: Vec<Image> = lock(&self.by_name)
@@ -152,7 +153,7 @@ impl Index {
             .collect();
         // A slow pull can end after that of a newer version.
         if resolved < *latest && !others.is_empty() {
-            return;
+            return Some(*latest);
         }
         *latest = resolved.max(*latest);
         for outdated in others
@@ -166,6 +167,7 @@ impl Index {
             lock(&self.by_name).remove(&reference::text(&outdated.reference));
         }
         self.insert(image);
+        None
     }
 
     fn insert(&self, image: Image) {

@@ -42,8 +42,27 @@ struct PullJob {
 pub struct Jobs(WeakMap<PullJob>);
 
 impl Jobs {
-    /// Joins the pull for `key`, or starts it.
-    pub fn join(&self, context: &Arc<Context>, key: &str, order: &Order) -> Waiter {
+    /// Waits for the pull with this `key`, which is started if necessary. `is_forced` is `cached: false`.
+    pub async fn wait(
+        &self,
+        context: &Arc<Context>,
+        key: &str,
+        order: &Order,
+        is_forced: bool,
+        observer: &Observer,
+    ) -> Result<Lease, Error> {
+        let arrived = Instant::now();
+        let waiter = self.join(context, key, order);
+        // The tag may have moved since the launch that started the pull.
+        let may_be_outdated = is_forced && waiter.0.was_abandoned.load(Ordering::Relaxed);
+        let lease = waiter.result(observer).await?;
+        if may_be_outdated || lease.superseded.is_some_and(|time| time < arrived) {
+            return self.join(context, key, order).result(observer).await;
+        }
+        Ok(lease)
+    }
+
+    fn join(&self, context: &Arc<Context>, key: &str, order: &Order) -> Waiter {
         let start = || PullJob::start(context, order.clone());
         Waiter(self.0.find_or_insert(key, PullJob::admit, start))
     }
@@ -99,15 +118,10 @@ impl PullJob {
 }
 
 /// A launch's interest in a pull.
-pub struct Waiter(Arc<PullJob>);
+struct Waiter(Arc<PullJob>);
 
 impl Waiter {
-    /// Whether the pull was started for launches that have all left, so that its tag may have moved since.
-    pub fn is_inherited(&self) -> bool {
-        self.0.was_abandoned.load(Ordering::Relaxed)
-    }
-
-    pub async fn result(self, observer: &Observer) -> Result<Lease, Error> {
+    async fn result(self, observer: &Observer) -> Result<Lease, Error> {
         observer.show(Some(Arc::clone(&self.0.progress)));
         let result = self.0.work.result().await;
         observer.show(None);
@@ -187,7 +201,7 @@ async fn fetch(pull: &Arc<Pull>, credentials: Credentials) -> Result<Lease, Erro
     } else {
         registry::fetch(pull, credentials).await?
     };
-    let lease = lease::take(&context.layers, &image)
+    let mut lease = lease::take(&context.layers, &image)
         .await
         .map_err(|error| match error {
             lease::Error::Missing(path) => {
@@ -195,7 +209,7 @@ async fn fetch(pull: &Arc<Pull>, credentials: Credentials) -> Result<Lease, Erro
             }
             lease::Error::Other(error) => error,
         })?;
-    context.index.add_image(image, resolved);
+    lease.superseded = context.index.add_image(image, resolved);
     context.index.save().await;
     Ok(lease)
 }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Instant;
 
 use proto::docker::spec::v1::ImageManifest;
 use proto::mesos::internal::slave::docker::Image;
@@ -24,6 +25,8 @@ pub struct Lease {
     pub manifest: Arc<ImageManifest>,
     pub(crate) layer_ids: Vec<String>,
     pub(crate) pins: Vec<Pin>,
+    /// When another pull found a newer version, if that overtook this one.
+    pub(crate) superseded: Option<Instant>,
     /// Keeps `paths` valid.
     _places: Arc<Vec<OwnedRwLockReadGuard<()>>>,
 }
@@ -83,6 +86,7 @@ pub async fn take(layers: &Arc<Layers>, image: &Image) -> Result<Lease, Error> {
             manifest: Arc::new(read_config(config_file)?),
             layer_ids,
             pins,
+            superseded: None,
             _places: Arc::new(places),
         })
     };

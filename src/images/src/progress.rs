@@ -97,8 +97,8 @@ impl Progress {
                 "{} of {} layers unpacked",
                 state.unpacked_layers, state.missing_layers
             ));
-        } else if state.last_data.is_some() {
-            parts.push("waiting for the manifest".to_owned());
+        } else if state.last_data.is_some() && state.transfers.is_empty() {
+            parts.push("waiting for the registry".to_owned());
         }
         if let Some(silence) = silence.filter(|silence| *silence >= NOTABLE_SILENCE) {
             parts.push(format!("no data for {} s", silence.as_secs()));

@@ -149,16 +149,10 @@ impl Store {
                 credentials,
             };
             let key = reference::text(&with_secret);
-            let waiter = self.pulls.join(context, &key, &order);
-            let may_be_outdated = !image.cached() && waiter.is_inherited();
-            let mut pulled = waiter.result(observer).await;
-            if may_be_outdated && pulled.is_ok() {
-                pulled = self
-                    .pulls
-                    .join(context, &key, &order)
-                    .result(observer)
-                    .await;
-            }
+            let pulled = self
+                .pulls
+                .wait(context, &key, &order, !image.cached(), observer)
+                .await;
             pulled.map_err(|error| {
                 if image.cached() {
                     self.explain(error.message, &public, stored.is_some())

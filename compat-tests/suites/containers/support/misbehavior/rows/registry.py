@@ -2,7 +2,7 @@
 
 import json
 
-from harness import http, images, scripted_registry
+from harness import images, scripted_registry
 from harness.batch import Json
 from harness.ports import free_port
 
@@ -39,18 +39,10 @@ class ImageRegistry(Server):
             "fetcher_stall_timeout": "10mins",
         }
 
-    def send(self, method: str, path: str, kind: str = "application/octet-stream", body: bytes = b"") -> http.Response:
-        response = http.request(self.registry.address, method, path, {"Authorization": f"Basic {images.AUTH}", "Content-Type": kind}, body)
-        assert response.status in (201, 202), response
-        return response
-
     def push(self) -> None:
         with scripted_registry.Registry() as source:
             manifest = source.manifest(scripted_registry.layer(scripted_registry.programs("bin/mkfifo", "bin/seq")))
-        for digest in (blob["digest"] for blob in (manifest["config"], *manifest["layers"])):
-            location = self.send("POST", "/v2/shell/blobs/uploads/").header("Location").partition("/v2/")[2]
-            self.send("PUT", f"/v2/{location}&digest={digest}", body=source.content[digest][1])
-        self.send("PUT", "/v2/shell/manifests/latest", manifest["mediaType"], json.dumps(manifest).encode())
+        self.registry.push("shell", manifest, source)
 
     def start_server(self) -> None:
         self.registry.start()
