@@ -181,8 +181,8 @@ impl Provisioner {
         // First what is mounted: the layers below it are of others, too.
         let removed = mounts::detach_below(&directory, false).and_then(|()| {
             backend::remove_links(&directory);
-            // Before `layers`: a root file system without that file disables pruning. The next call reports errors.
-            let _ = guards::Held::trusted(&directory).and_then(|container| container.remove_all("backends"));
+            // Before `layers`: a root file system without that file disables pruning.
+            guards::Held::trusted(&directory)?.remove_all("backends")?;
             std::fs::remove_dir_all(&directory)
         });
         removed.map_err(|error| {
