@@ -68,7 +68,8 @@ def leave_half(site, registry, blob, **docker):
 def abandon(site, registry, blob):
     task = site.launch("true", publish(registry, "image", blob))
     eventually(lambda: downloads(registry, blob), 30)
-    destroy(site, task)
+    site.kill(task)
+    site.until_idle()
 
 
 @pytest.mark.parametrize("cached", [True, False])

@@ -78,11 +78,18 @@ impl Agent {
                 && executor.queued_tasks.is_empty()
                 && (may_be_pulling || self.timers.is_registration_paused(container))
         });
-        let Some(executor) = idle else { return };
+        if let Some(executor) = idle {
+            self.destroy_without_tasks(&executor);
+        }
+    }
+
+    /// Ends the launch of an executor that has not registered.
+    pub(super) fn destroy_without_tasks(&mut self, executor: &Executor) {
+        let container = &executor.container;
         info!(
             self,
             [executor],
-            "Destroying the queued container of executor {executor} because its tasks were killed"
+            "Destroying the container of executor {executor} because its tasks were killed"
         );
         if let Some(executor) = self.executor_mut(&executor.framework, &executor.id) {
             executor.state = ExecutorState::Terminating;
