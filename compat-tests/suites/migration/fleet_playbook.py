@@ -62,7 +62,9 @@ def switch(fleet, playbook, build):
     leader = next(host.name for host in fleet.masters if fleet.leader() == f"{host.address}:5050")
     output = fleet.play(playbook, mesos_batches=[1, 3], mesos_canary=True)
     assert output.count("PASSED") == 3 + 3
-    assert re.findall(r"The canary finished on (\d+) agent", output) == ["1", "3", "2"]
+    masters = ["1"] * 3
+    agents = ["1", "3", "2"]
+    assert re.findall(r"The canary finished on (\d+) agent", output) == (masters + agents if playbook == "migrate" else agents + masters)
     processes = fleet.processes()
     assert set(builds(fleet).values()) == {build}
     fleet.play(playbook)

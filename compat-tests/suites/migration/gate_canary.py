@@ -12,6 +12,7 @@ from harness.cgroups import ROOT, no_cgroup_is_left, why_not  # noqa: F401
 from harness.cluster import Cluster, OurAgent
 from harness.long import long
 from harness.messages import resources
+from harness.v1_scheduler import V1Scheduler
 from harness.waiting import eventually
 from suites.migration.support.gate import FAILED, UNDECIDED, Migration
 
@@ -69,6 +70,27 @@ def test_an_empty_agent_that_is_never_offered_is_undecided(restarted):
     site.operate("UPDATE_QUOTA", force=True, quota_configs=[{"role": "web", "limits": {"cpus": {"value": 0}}}])
     assert site.verify(UNDECIDED, "--canary --canary-role=web --canary-timeout=1s") == {"undecided": CANARY}
     assert "the agent has room" in site.evidence("undecided")
+
+
+def test_an_agent_whose_offer_is_held_is_undecided_even_if_it_has_a_reservation(restarted):
+    site = restarted(resources="cpus:1;mem:256;cpus(db):1")
+    holder = V1Scheduler(site.master.address, name="holder").subscribe()
+    holder.offers()
+    assert site.verify(UNDECIDED, "--canary --canary-offer-wait=1s") == {"undecided": CANARY}
+    assert "another framework holds its offer" in site.evidence("undecided")
+
+
+def test_new_masters_must_launch_a_task_unless_the_cluster_is_full(daemons, tmp_path, target):
+    acls = {"run_tasks": [{"principals": {"type": "NONE"}, "users": {"values": ["daemon"]}}]}
+    site = Migration(daemons, tmp_path, target, master_flags={"agent_ping_timeout": "2secs", "acls": json.dumps(acls)}, resources="cpus:1;mem:256")
+    site.snapshot()
+    site.master.kill()
+    site.master.start()
+    assert site.verify(UNDECIDED, "--wait=2m --canary --canary-user=daemon") == {"undecided": CANARY}
+    assert "No launch has proven the masters" in site.evidence("undecided") and "UNAUTHORIZED" in site.evidence("undecided")
+    assert site.verify(0, "--canary") == {} and site.report["canary_passed"] == [site.agent_id]
+    site.framework("big").start("big", "sleep 1000", resources=resources(0.95, 32, role="dev"))
+    assert site.verify(0, "--canary") == {} and "No active agent has room" in site.evidence("not_tested")
 
 
 def test_a_slow_canary_holds_no_offer_and_ends_with_the_command(restarted):

@@ -138,3 +138,32 @@ def test_a_snapshot_of_release_0_4_is_verified_without_services_and_launches(sta
     site.snapshot()
     site.file.write_text(json.dumps({key: value for key, value in json.loads(site.file.read_text()).items() if not key.startswith("work")}))
     assert site.verify(0) == {} and "release 0.4.0" in site.evidence("not_tested")
+
+
+def test_replicas_that_a_restart_has_ended_must_be_replaced_even_without_a_health_check(start):
+    site = start()
+    batch = site.framework("shop", checkpoint=False)
+    for name in ("worker-1", "worker-2"):
+        batch.start(name, "sleep 1000")
+    site.snapshot()
+    site.restart_agent()
+    assert ("service", "worker") in site.verify(UNDECIDED, "")["undecided"]
+    for name in ("worker-3", "worker-4"):
+        batch.start(name, "sleep 1000")
+    assert list(site.verify(0)) == ["expected_losses"]
+
+
+@pytest.mark.ours_only("doctor and --reconfiguration_policy=safe are ours")
+def test_an_agent_that_has_shrunk_or_begun_to_flap_is_undecided(start):
+    site = start(resources="cpus:2;mem:256;ports:[1000-1009]", reconfiguration_policy="safe")
+    site.snapshot()
+    site.restart_agent(resources="cpus:1.5;mem:512;ports:[1000-1004]")
+    assert site.verify(UNDECIDED) == {"undecided": [("agent", site.agent_id)]}
+    assert "cpus fell from 2 to 1.5, ports fell from 10 to 5." in site.evidence("undecided")
+    site.snapshot()
+    for _ in range(3):
+        site.restart_agent()
+    assert site.verify(UNDECIDED, "") == {"undecided": [("finding", "agents_flapping")]}
+    site.snapshot()
+    site.restart_agent()
+    assert site.verify(0) == {} and "agents_flapping" in [one["id"] for one in site.report["other_findings"]]

@@ -20,6 +20,7 @@ from harness.reboot import powered_off
 from harness.takeover import ROOT, node  # noqa: F401
 from harness.waiting import eventually
 from harness.zookeeper import FollowingAgent
+from suites.migration.support.gate import UNDECIDED, Gate
 from suites.migration.support.rehearsal_files import programs_of_0_5_0
 from suites.migration.support.writers import RESOURCES, Writers, mount, rows
 
@@ -136,6 +137,19 @@ def test_diverted_writes_are_named_and_kept_until_they_are_repaired(node, switch
     eventually(lambda: not sandboxes(site), 60, "the sandboxes are collected")
     assert not mounts_below(site.agent.directory) and not diagnosis(site)
     assert writers.stored() == {name: ["before"] for name in NAMES}
+
+
+@pytest.mark.needs("mesos", "mesos-migrate")
+def test_the_gate_stops_at_an_agent_that_finds_hidden_volumes(node, tmp_path):
+    site = node("ours", **FLAGS)
+    writers = Writers(site)
+    writers.start("command")
+    gate = Gate(tmp_path, site.master.address)
+    gate.snapshot()
+    cover(site.agent.work_dir)
+    site.replace("ours")
+    assert ("finding", "volumes_hidden") in gate.verify(UNDECIDED, "")["undecided"]
+    writers.finish()
 
 
 def test_writes_that_are_diverted_after_the_upgrade_survive_reboots(node):

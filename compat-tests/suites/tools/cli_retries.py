@@ -38,7 +38,7 @@ def scripted(tmp_path):
         server.shutdown()
 
 
-@pytest.mark.parametrize("fault", ["closed", "cut", 429, 502, 503])
+@pytest.mark.parametrize("fault", ["closed", "cut", 429, 500, 502, 503])
 def test_a_read_is_repeated_and_an_unknown_state_is_kept(scripted, fault):
     mesos, faults = scripted
     faults += [fault, fault]

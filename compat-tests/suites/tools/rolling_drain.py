@@ -1,10 +1,14 @@
 """`mesos agent drain --wait-healthy` with real agents and a replicated service."""
 
+import contextlib
 import json
 import signal
+import time
 
 import pytest
 
+from harness import http
+from harness.batch import Batch
 from harness.cli import Mesos
 from harness.long import long
 from harness.tasks import command_task
@@ -45,13 +49,13 @@ def test_the_next_agent_waits_for_a_healthy_replacement_also_after_an_interrupti
     assert "no active agent would be left" in mesos("agent drain a b c z --plan --wait-healthy")
     assert "warnings" not in mesos.json("agent drain a b --plan") | mesos.json("agent drain a b c --plan --wait-healthy")
 
-    with mesos.running("agent drain a b c --yes --wait-healthy") as (process, sees):
+    with mesos.running("agent drain a b c --yes --wait-healthy --min-healthy=0s") as (process, sees):
         sees("2 of 3 replicas are healthy; task web.3 on z")
         process.send_signal(signal.SIGINT)
         assert process.wait(30) == 1
         sees("Not started: b, c")
-    assert "2 of 3" in mesos("agent drain b --yes --wait-healthy=3s", status=6), "a's replica is missing, although a is not selected"
-    with mesos.running("agent drain c b a --yes --wait-healthy") as (process, sees):
+    assert "2 of 3" in mesos("agent drain b --yes --wait-healthy=3s --min-healthy=0s", status=6), "a's replica is missing, although a is not selected"
+    with mesos.running("agent drain c b a --yes --wait-healthy --min-healthy=1s") as (process, sees):
         sees("2 of 3 replicas are healthy; task web.3 on z")
         assert states(mesos) == ["drained", "deactivated", "deactivated", "active"], "replacements must not gather on b or c"
         web.admit(3, 4)
@@ -59,8 +63,8 @@ def test_the_next_agent_waits_for_a_healthy_replacement_also_after_an_interrupti
         web.admit(5)
         assert process.wait(60) == 0
     assert web.fewest_healthy == 2
-    assert [agent["result"] for agent in mesos.json("agent drain a b c --yes --wait-healthy")["agents"]] == ["drained"] * 3
-    assert "last healthy replica" in mesos("agent drain z --yes --wait-healthy=3s", status=6)
+    assert [agent["result"] for agent in mesos.json("agent drain a b c --yes --wait-healthy --min-healthy=0s")["agents"]] == ["drained"] * 3
+    assert "last healthy replica" in mesos("agent drain z --yes --wait-healthy=3s --min-healthy=0s", status=6)
     assert web.healthy() == 3
 
 
@@ -68,7 +72,7 @@ def test_the_next_agent_waits_for_a_healthy_replacement_also_after_an_interrupti
 def test_a_replica_that_nobody_relaunches_stops_every_run_until_it_is_ignored(start):
     mesos, _, _ = start("ab", spare=None)
     for _ in range(2):
-        error = mesos("agent drain a b --yes --wait=1m --wait-healthy=2s", status=6).splitlines()[-1]
+        error = mesos("agent drain a b --yes --wait=1m --wait-healthy=2s --min-healthy=0s", status=6).splitlines()[-1]
         assert "service web of framework shop: 1 of 2" in error and "does not relaunch" in error and "Not started: b" in error
     assert "'wbe' matches no" in mesos("agent drain a b --plan --wait-healthy --ignore wbe")
     mesos("agent drain a b --yes --wait-healthy --ignore web")
@@ -127,3 +131,68 @@ def test_a_running_and_a_resumed_drain_still_wait_under_a_new_leader(start):
         web.admit(2, 3)
         assert process.wait(90) == 0
     assert web.fewest_healthy == 1
+
+
+def test_a_replacement_must_stay_healthy_and_the_service_commands_show_what_is_missing(start):
+    mesos, web, _ = start("a", spare=None)
+    assert mesos("service list").splitlines()[1].split() == ["web", "shop", "healthy", "1/1", "1", "0"]
+    with mesos.running("agent drain a --yes --wait-healthy") as (process, sees):
+        sees("0 of 1 replicas")
+        shown = mesos.json("service show we")
+        assert (shown["state"], shown["tasks"], [task["id"] for task in shown["ended_tasks"]]) == ("down", [], ["web.0"])
+        assert "task web.0 on a was not replaced" in mesos("service show web")
+        admitted = time.monotonic()
+        web.admit(1)
+        web.spare = "z"
+        sees("task web.1 on z must stay healthy for 10 s")
+        assert process.wait(60) == 0
+    assert time.monotonic() - admitted >= 10
+
+
+def test_jobs_finish_before_their_agent_is_drained(start_cluster, target, tmp_path):
+    master = start_cluster(target, hostname="a").master
+    mesos = Mesos(tmp_path, master.address)
+    batch = Batch(master.address, "reports")
+    batch.launch(["report-1"], "true")
+    batch.finish(["report-1"])
+    batch.start("report-2", f"until test -e {tmp_path}/done; do sleep 0.2; done")
+    error = mesos("agent drain a --yes --wait-healthy=2s --min-healthy=0s", status=6).splitlines()[-1]
+    assert "task report-2 on a has not finished" in error and "--ignore" in error
+    with mesos.running("agent drain a --yes --wait-healthy") as (process, sees):
+        sees("Waiting for service report")
+        (tmp_path / "done").touch()
+        batch.finish(["report-2"])
+        assert process.wait(60) == 0
+    assert mesos.json("service list") == []
+    assert [(one["state"], one["presumed_job"]) for one in mesos.json("service list --all")] == [("completed", True)]
+
+
+def test_a_label_names_a_service_across_frameworks(start_cluster, target, tmp_path):
+    master = start_cluster(target, hostname="a").master
+    mesos = Mesos(tmp_path, master.address)
+    frameworks = {name: Batch(master.address, name) for name in ("primary", "standby")}
+    for name, batch in frameworks.items():
+        batch.start(name, "sleep 600", labels={"labels": [{"key": "mesos.service", "value": "db"}]})
+    listed = mesos.json("service list")
+    assert [(one["name"], one["framework_name"], one["labeled"]) for one in listed] == [("db", name, True) for name in frameworks]
+    assert listed[1]["id"] in mesos("service show db", status=2)
+    for words in (listed[1]["id"], "db --framework standby"):
+        assert [task["id"] for task in mesos.json(f"service show {words}")["tasks"]] == ["standby"]
+    error = mesos("agent drain a --yes --wait-healthy=2s --min-healthy=0s", status=6)
+    assert "service db of several frameworks: the next drain would stop its last healthy replica" in error
+    assert states(mesos) == ["deactivated"]
+
+
+@long
+def test_a_replica_on_a_frozen_or_dead_agent_does_not_count(start_cluster, target, tmp_path):
+    master = start_cluster(target, hostname="a").master
+    second = start_cluster(target, master=master, hostname="b")
+    mesos = Mesos(tmp_path, master.address)
+    with contextlib.closing(ReplicatedService(master.address, tmp_path, ["a", "b"], None)):
+        second.agent.process.send_signal(signal.SIGSTOP)
+        with mesos.running("agent drain a --yes --wait-healthy --min-healthy=0s") as (_, sees):
+            sees("task web.1 on b is out of contact")
+        mesos("agent deactivate b")
+        second.agent.kill()
+        eventually(lambda: http.get_json(master.address, "/metrics/snapshot")["master/slaves_disconnected"])
+        assert "last healthy replica" in mesos("agent drain a --yes --wait-healthy=3s --min-healthy=0s", status=6)

@@ -60,6 +60,29 @@ def test_the_command_line_and_the_web_ui_derive_the_same_services(own_master, ag
     expect(lambda: sorted(map(urllib.parse.unquote, window.run(links))), sorted(wanted.values()))
 
 
+def test_all_tools_use_the_label_and_the_drain_dialog_warns_as_the_command_does(own_master, agents, schedulers, window, tmp_path):  # noqa: F811
+    master = own_master()
+    shop, other = (dev(schedulers, of=master, name=name).subscribe() for name in ("shop", "other"))
+    first, second = (agents(of=master, register=False, slave_id=host, hostname=f"{host}.localhost", cpus=64, mem=65536) for host in ("a", "b"))
+    old = {"timestamp": time.time() - 7200}
+    names = ["redis-6379-0", "redis-6379-1", "web-1", "cron", "primary"]
+    labels = {"primary": "db", "standby": "db", "cron": ""}
+    populate(first, [(shop, name, name, "TASK_RUNNING", old) for name in names] + [(other, "cron", "cron", "TASK_RUNNING", old)], labels)
+    sick = (shop, "standby", "standby", "TASK_RUNNING", old | {"healthy": False})
+    populate(second, [(shop, name, name, "TASK_RUNNING", old) for name in ("redis-6380-0", "web-2")] + [sick], labels)
+    mesos = Mesos(tmp_path, master.address)
+    outages = [("cron of framework other", 1), ("cron of framework shop", 1), ("cron of several frameworks", 2), ("db of framework shop", 1),
+               ("redis-6379 of framework shop", 2)]
+    wanted = [f"service {service} would lose all its replicas ({count})" for service, count in outages]
+    expect(lambda: len(mesos.json("task list")), 9)
+    assert sorted(mesos.json("agent drain a --plan")["warnings"]) == wanted
+    window.open(f"http://{master.address}/#/agents/a")
+    window.press("Drain")
+    script = "return [...document.querySelectorAll('dialog div > p.bad')].map(line => line.innerText).sort()"
+    expect(lambda: window.run(script), [f"Warning: {line}" for line in wanted])
+    eventually(lambda: "service db of framework shop: 1 of 2" in str(http.get_json(master.address, "/doctor")), 60, interval=1)
+
+
 def test_services_show_their_states_and_are_filtered_in_the_address(own_master, agents, schedulers, window):  # noqa: F811
     master = own_master()
     shop, batch = (dev(schedulers, of=master, name=name).subscribe() for name in ("shop", "batch"))

@@ -62,6 +62,11 @@ impl Failure {
         }
     }
 
+    /// Whether a caller that can wait should repeat a read, although the client's own attempts have failed.
+    pub fn is_transient(&self) -> bool {
+        self.is_transient
+    }
+
     /// Whether the daemon refused with this text in the body. Mesos gives many different refusals the same status.
     pub fn is_refusal(&self, text: &str) -> bool {
         self.refusal

@@ -187,6 +187,7 @@ impl Task {
         outcomes::Task {
             id: self.id.as_str().into(),
             name: self.name.as_str().into(),
+            service_label: self.service_label().map(Into::into),
             framework_id: self.framework_id.as_str().into(),
             agent_id: self.slave_id.as_str().into(),
             state: mesos::TaskState::from_str_name(state.as_str())

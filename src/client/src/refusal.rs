@@ -76,6 +76,6 @@ impl Server {
         let status = status.as_u16();
         failure.refusal = Some(Refusal { status, body: text });
         // 503 has been waited out already, and 504 means that a proxy's time limit has expired.
-        Err(failure.transient_if(matches!(status, 429 | 502)))
+        Err(failure.transient_if(matches!(status, 429 | 500 | 502)))
     }
 }

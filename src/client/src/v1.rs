@@ -1,14 +1,14 @@
 //! Typed reads of the v1 API. Only it has the source, reason and message of a status, and the whole state at one moment.
 //!
 //! Responses are not parsed as protobuf messages, because forks have enum values that the schema lacks. Amounts, attributes
-//! and labels are left empty: `reads.rs` has them.
+//! and all labels but the service's are left out: `reads.rs` has them.
 
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::model::{Agent, ClusterState, Framework, Json, Status, Task, TaskState};
+use crate::model::{Agent, ClusterState, Framework, Json, Label, Status, Task, TaskState};
 use crate::{Failure, Read, Server};
 
 impl Server {
@@ -206,6 +206,13 @@ struct ListedTask {
     state: TaskState,
     statuses: Vec<Status>,
     health_check: Json,
+    labels: Labels,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Labels {
+    labels: Vec<Label>,
 }
 
 impl From<ListedTask> for Task {
@@ -219,6 +226,7 @@ impl From<ListedTask> for Task {
             state: listed.state,
             statuses: listed.statuses,
             health_check: listed.health_check,
+            labels: Vec::from_iter(listed.labels.labels.into_iter().find(Label::names_service)),
             ..Self::default()
         }
     }

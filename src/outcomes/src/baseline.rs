@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::index::Index;
 use crate::streak::Tally;
-use crate::{Check, Observation, Question, Subject, Verdict, replicas};
+use crate::{Check, Observation, Question, Subject, Task, Verdict, replicas};
 
 /// Migration snapshots store it, so a new field needs a default.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -29,13 +29,6 @@ pub(crate) struct Recorded {
     pub(crate) healthy: BTreeMap<String, String>,
     pub(crate) is_job: bool,
     pub(crate) launches: Tally,
-}
-
-/// What the caller did after the baseline.
-#[derive(Clone, Debug, Default)]
-pub struct Change {
-    /// The IDs of drained agents. Each healthy replica that was on one must be healthy elsewhere, however it ended.
-    pub drained: BTreeSet<String>,
 }
 
 impl Baseline {
@@ -74,6 +67,13 @@ impl Baseline {
                 .map(|check| (check.question, check.subject))
                 .collect(),
         }
+    }
+
+    pub fn was_one_of_several_replicas(&self, task: &Task<'_>) -> bool {
+        self.service(&task.framework_id, &task.service())
+            .is_some_and(|recorded| {
+                recorded.healthy.len() > 1 && recorded.healthy.contains_key(&*task.id)
+            })
     }
 
     pub(crate) fn had_failed(&self, check: &Check) -> bool {

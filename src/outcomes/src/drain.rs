@@ -1,151 +1,188 @@
-//! What a drain of some agents must wait for.
+//! The decisions of a rolling drain: when the next agents may be drained, and when their replicas have been replaced.
+//!
+//! Mesos knows neither services nor jobs. A guess about them may add a wait here, but never removes one.
+//!
+//! | Module | Question |
+//! |---|---|
+//! | `groups` | Which tasks may be replicas of one service? |
+//! | `stability` | For how long has a task been healthy? |
+//! | `readiness` | May these agents be drained now? |
+//! | `replacement` | Has each replica that this run stopped been replaced? |
+//! | `history` | Has each replica that another drain stopped been replaced? |
 
-use std::collections::{BTreeSet, HashMap};
+mod groups;
+mod history;
+mod readiness;
+mod replacement;
+mod stability;
 
-use proto::mesos::TaskState;
-use proto::mesos::task_status::Reason;
+use std::collections::{BTreeMap, BTreeSet};
 
+use self::groups::{Group, GroupKey};
+pub use self::groups::{Outage, is_named, outages};
+use self::replacement::Expectation;
+use self::stability::Stability;
 use crate::index::Index;
-use crate::{Baseline, Change, Condition, Observation, Subject, Task, WINDOW_SECONDS};
+use crate::{Condition, Observation, Task};
 
-/// A replica that a drain stopped longer ago than this is no longer missed.
+/// A task that ended longer ago than this says nothing about its service.
 const MEMORY_SECONDS: f64 = 86_400.0;
 
-/// How long a replacement without a health check must run.
-const PROBATION_SECONDS: f64 = 10.0;
+pub type AgentIds = BTreeSet<String>;
 
-/// By agent ID. What stopped before that time was not stopped by the agent's present drain.
-fn latest_launches(now: &Observation<'_>) -> HashMap<String, f64> {
-    let mut since = HashMap::new();
-    for task in now.tasks.iter().filter(|task| task.ran()) {
-        let time = since
-            .entry(task.agent_id.to_string())
-            .or_insert(now.time - MEMORY_SECONDS);
-        *time = task.started.max(*time);
-    }
-    since
+/// The IDs of a task's framework, the task and its agent.
+type TaskKey = [String; 3];
+
+fn task_key(task: &Task<'_>) -> TaskKey {
+    [&task.framework_id, &task.id, &task.agent_id].map(ToString::to_string)
 }
 
-/// A drain does not wait for jobs, so it needs better evidence of one than any finished task.
-///
-/// A task counts as stopped instead if it finished long ago, if a drain may have ended it, or if it is Marathon's, which runs no jobs.
-pub fn discount_finishes(now: &mut Observation<'_>, is_drained: impl Fn(&str) -> bool) {
-    let since = latest_launches(now);
-    for task in now
-        .tasks
-        .iter_mut()
-        .filter(|task| task.state == TaskState::TaskFinished)
-    {
-        if now.time - task.updated > MEMORY_SECONDS
-            || is_drained(&task.agent_id) && task.updated >= since[&*task.agent_id]
-            || task.id.contains("._app.")
-        {
-            (task.state, task.has_run) = (TaskState::TaskKilled, true);
+#[derive(Clone, Debug, Default)]
+pub struct Settings {
+    /// All agents that are to be drained.
+    pub selected: AgentIds,
+    /// Services, and frameworks by name or ID.
+    pub ignored: Vec<String>,
+    pub min_healthy_seconds: f64,
+    /// For how long after the start of the run possible jobs may finish undisturbed.
+    pub job_seconds: f64,
+}
+
+/// The cluster at one moment of a run.
+#[derive(Clone, Debug, Default)]
+pub struct Reading<'a> {
+    pub now: Observation<'a>,
+    /// Seconds since the start of the run, by a monotonic clock.
+    pub elapsed: f64,
+    /// The agents that are draining or drained, by anybody's order.
+    pub draining: AgentIds,
+    /// The agents that somebody else has deactivated during this run, as another rolling drain does before it acts.
+    pub claimed: AgentIds,
+}
+
+/// One run of a rolling drain. Its methods return the obstacles to the next step, as lines for the operator.
+#[derive(Default)]
+pub struct Guard {
+    settings: Settings,
+    stability: Stability,
+    /// The groups that have had several replicas during this run.
+    replicated: BTreeSet<GroupKey>,
+    /// The agents that this run has drained.
+    drained: AgentIds,
+    /// Kept for the whole run, so that a replacement that fails late still stops it.
+    expectations: BTreeMap<GroupKey, Expectation>,
+    notes: Vec<String>,
+}
+
+/// A reading, arranged for lookups.
+struct Scene<'a> {
+    reading: &'a Reading<'a>,
+    index: Index<'a>,
+    groups: BTreeMap<GroupKey, Group<'a>>,
+}
+
+impl Scene<'_> {
+    fn is_leaving(&self, task: &Task<'_>) -> bool {
+        self.reading.draining.contains(&*task.agent_id)
+    }
+}
+
+impl Guard {
+    pub fn new(settings: Settings) -> Self {
+        Self {
+            settings,
+            ..Self::default()
         }
     }
-}
 
-/// Counts new tasks without a health check as starting, so that one that exits at once replaces nothing.
-pub fn discount_new_tasks(now: &mut Observation<'_>) {
-    for task in now
-        .tasks
-        .iter_mut()
-        .filter(|task| task.state == TaskState::TaskRunning)
-    {
-        if !task.has_health_check && now.time - task.started < PROBATION_SECONDS {
-            task.state = TaskState::TaskStarting;
+    /// The tasks on `agents` that may still finish by themselves.
+    pub fn unfinished_jobs(&mut self, reading: &Reading<'_>, agents: &AgentIds) -> Vec<String> {
+        let scene = self.observe(reading);
+        if reading.elapsed >= self.settings.job_seconds {
+            return Vec::new();
+        }
+        readiness::unfinished_jobs(&scene, agents)
+    }
+
+    /// If there is no obstacle, records the replicas on `agents`, which the caller must then drain.
+    pub fn try_begin(&mut self, reading: &Reading<'_>, agents: &AgentIds) -> Vec<String> {
+        let scene = self.observe(reading);
+        let mut obstacles = self.missing_in(&scene);
+        if obstacles.is_empty() {
+            obstacles = self.dangers(&scene, agents);
+        }
+        if obstacles.is_empty() {
+            self.expect_replacements(&scene, agents);
+        }
+        obstacles
+    }
+
+    /// The replicas that drains have stopped, and that have no lasting replacement.
+    pub fn missing(&mut self, reading: &Reading<'_>) -> Vec<String> {
+        let scene = self.observe(reading);
+        self.missing_in(&scene)
+    }
+
+    /// Whether a task was healthy at the last reading, but not yet for long enough.
+    pub fn has_replica_on_probation(&self) -> bool {
+        self.stability
+            .shortest_seconds()
+            .is_some_and(|seconds| seconds < self.settings.min_healthy_seconds)
+    }
+
+    /// What has been given up since the last call.
+    pub fn take_notes(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.notes)
+    }
+
+    fn missing_in(&mut self, scene: &Scene<'_>) -> Vec<String> {
+        let obstacles = self.unmet_expectations(scene);
+        if obstacles.is_empty() {
+            return self.missing_after_other_drains(scene);
+        }
+        obstacles
+    }
+
+    fn observe<'a>(&mut self, reading: &'a Reading<'a>) -> Scene<'a> {
+        let index = Index::new(&reading.now);
+        let groups = groups::of(&index, &self.settings.ignored);
+        self.stability.observe(&index, reading.elapsed);
+        for (key, group) in &groups {
+            if group.is_replicated {
+                self.replicated.insert(key.clone());
+            }
+        }
+        Scene {
+            reading,
+            index,
+            groups,
         }
     }
-}
 
-/// The baseline of the services that have a healthy replica on these agents.
-pub fn before(now: &Observation<'_>, change: &Change) -> Baseline {
-    only_on(Baseline::of(now), change)
-}
-
-/// Reconstructs the baseline when the agents are already drained, so that a rolling drain can be resumed from any machine.
-///
-/// Each replica that the drain stopped is expected, unless a later launch has replaced it.
-pub fn resumed(now: &Observation<'_>, change: &Change) -> Baseline {
-    let since = latest_launches(now);
-    let is_displaced = |task: &Task<'_>| {
-        task.reason == Some(Reason::SlaveDraining)
-            && change.drained.contains(&*task.agent_id)
-            && task.ran()
-            && task.updated >= since[&*task.agent_id]
-    };
-    let mut baseline = Baseline::of(now);
-    for ((framework, name), tasks) in &Index::new(now).services {
-        let services = baseline.services.entry(framework.to_string()).or_default();
-        let missing = unreplaced(tasks, is_displaced).into_iter();
-        let expected = &mut services.entry(name.clone()).or_default().healthy;
-        expected.extend(missing.map(|task| (task.id.to_string(), task.agent_id.to_string())));
+    /// A task's name alone makes a service only if several replicas have shared it.
+    fn protects(&self, key: &GroupKey, group: &Group<'_>) -> bool {
+        group.is_listed || self.replicated.contains(key)
     }
-    only_on(baseline, change)
-}
 
-fn unreplaced<'a>(
-    tasks: &[&'a Task<'a>],
-    is_displaced: impl Fn(&Task<'_>) -> bool,
-) -> Vec<&'a Task<'a>> {
-    let is_retried = |stopped: &Task<'_>| {
-        tasks.iter().any(|task| match task.condition() {
-            Condition::Starting | Condition::Unhealthy => true,
-            Condition::Crashed => task.updated > stopped.updated,
-            _ => false,
-        })
-    };
-    let replacements = tasks.iter().filter(|task| match task.condition() {
-        Condition::Healthy => true,
-        // The service was scaled down, unless the scheduler is trying again.
-        Condition::Stopped => task.ran() && !is_retried(task),
-        _ => is_displaced(task),
-    });
-    let mut launches: Vec<_> = replacements.map(|task| task.started).collect();
-    let mut displaced: Vec<_> = tasks
-        .iter()
-        .copied()
-        .filter(|task| is_displaced(task))
-        .collect();
-    launches.sort_by(f64::total_cmp);
-    displaced.sort_by(|a, b| a.updated.total_cmp(&b.updated));
-    let mut launches = launches.into_iter();
-    displaced.retain(|task| !launches.any(|time| time > task.updated));
-    displaced
-}
-
-/// Keeps the services that have a replica on these agents, or miss one from there.
-pub fn only_on(mut baseline: Baseline, change: &Change) -> Baseline {
-    for services in baseline.services.values_mut() {
-        services.retain(|_, one| {
-            one.healthy
-                .values()
-                .any(|agent| change.drained.contains(agent))
-        });
+    /// For how long a replica must have been healthy. Once a new one has crashed, the next must clearly outlive it.
+    fn probation_seconds(&self, scene: &Scene<'_>, group: &Group<'_>) -> f64 {
+        let start = scene.reading.now.time - scene.reading.elapsed;
+        let crashed = group
+            .tasks
+            .iter()
+            .filter(|task| task.condition() == Condition::Crashed && task.started > start);
+        crashed
+            .map(|task| 2.0 * task.duration())
+            .fold(self.settings.min_healthy_seconds, f64::max)
     }
-    baseline
-}
 
-/// The IDs of replicas that await their first health check, in services that run on these agents.
-///
-/// A drain that began now would mistake them for replacements. Those that have been stuck for long are left out.
-pub fn starting(now: &Observation<'_>, change: &Change) -> BTreeSet<(Subject, String)> {
-    let index = Index::new(now);
-    let is_affected = |task: &&Task<'_>| task.is_live() && change.drained.contains(&*task.agent_id);
-    let is_starting = |task: &&&Task<'_>| {
-        task.has_health_check
-            && task.condition() == Condition::Starting
-            && (task.started == 0.0 || now.time - task.started < WINDOW_SECONDS)
-    };
-    let mut found = BTreeSet::new();
-    for ((framework, name), tasks) in &index.services {
-        if tasks.iter().any(is_affected) {
-            let ids = tasks
-                .iter()
-                .filter(is_starting)
-                .map(|task| task.id.to_string());
-            found.extend(ids.map(|id| (index.subject(framework, name), id)));
-        }
+    /// The replicas that a service can rely on.
+    fn stable<'a>(&self, scene: &Scene<'a>, group: &Group<'a>) -> Vec<&'a Task<'a>> {
+        let probation = self.probation_seconds(scene, group);
+        group
+            .live()
+            .filter(|task| !scene.is_leaving(task))
+            .filter(|task| self.stability.healthy_seconds(task) >= Some(probation))
+            .collect()
     }
-    found
 }

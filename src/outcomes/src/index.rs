@@ -44,6 +44,16 @@ impl<'a> Index<'a> {
             .is_some_and(|one| one.completed)
     }
 
+    pub(crate) fn is_subscribed(&self, framework: &str) -> bool {
+        self.frameworks
+            .get(framework)
+            .is_some_and(|one| one.subscribed)
+    }
+
+    pub(crate) fn locate(&self, task: &'a Task<'a>) -> String {
+        format!("task {} on {}", task.id, self.hostname(task))
+    }
+
     pub(crate) fn hostname(&self, task: &'a Task<'a>) -> &'a str {
         self.agents
             .get(&*task.agent_id)

@@ -12,18 +12,20 @@
 //! | What could not be seen? | `visibility` |
 //!
 //! ```
-//! use outcomes::{Baseline, Change, Observation, Quorum, Verdict};
+//! use outcomes::{Baseline, Observation, Quorum, Verdict};
 //!
 //! let with_votes = |voting| Observation {
 //!     quorum: Some(Quorum { size: 2, voting, ..Quorum::default() }),
 //!     ..Observation::default()
 //! };
 //! let verdict = |before, after| {
-//!     outcomes::compare(&Baseline::of(&with_votes(before)), &with_votes(after), &Change::default()).verdict()
+//!     outcomes::compare(&Baseline::of(&with_votes(before)), &with_votes(after)).verdict()
 //! };
 //! assert_eq!(verdict(3, 2), Verdict::Failed);
 //! assert_ne!(verdict(2, 2), Verdict::Failed);
 //! ```
+//!
+//! A rolling [`drain`] has stricter rules of its own, because it acts on the result.
 //!
 //! A result describes one moment. A caller that can wait repeats the comparison until it passes or time is up.
 
@@ -41,7 +43,7 @@ mod streak;
 mod task;
 mod visibility;
 
-pub use baseline::{Baseline, Change};
+pub use baseline::Baseline;
 pub use check::{Assessment, Cause, Check, Question, Subject, Verdict};
 pub use observation::{Agent, Framework, Gap, Observation, Quorum};
 pub use replicas::{Service, services};
@@ -67,7 +69,7 @@ fn assess_index(index: &Index<'_>) -> Assessment {
 }
 
 /// Whether all that worked at the time of `before` still works.
-pub fn compare(before: &Baseline, now: &Observation<'_>, change: &Change) -> Assessment {
+pub fn compare(before: &Baseline, now: &Observation<'_>) -> Assessment {
     let mut index = Index::new(now);
     // Waiting must not make a change's failures expire.
     index.horizon = index.horizon.min(before.time);
@@ -76,7 +78,7 @@ pub fn compare(before: &Baseline, now: &Observation<'_>, change: &Change) -> Ass
     for check in &mut checks {
         check.preexisting |= check.verdict >= Verdict::Unknown && before.had_failed(check);
     }
-    checks.extend(replicas::compare(&index, before, change));
+    checks.extend(replicas::compare(&index, before));
     checks.extend(quorum::assess(now, Some(before)));
     checks.extend(visibility::assess(now));
     checks.sort_by_key(|check| check.question);

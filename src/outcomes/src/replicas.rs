@@ -2,53 +2,79 @@
 //!
 //! Mesos does not know how many replicas a scheduler wants. A replica that finished, or that was killed on request, is therefore not missed.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use proto::mesos::TaskState;
+use serde::Serialize;
 
 use crate::baseline::Recorded;
 use crate::index::Index;
-use crate::{
-    Baseline, Cause, Change, Check, Condition, Observation, Question, Subject, Task, Verdict,
-};
+use crate::{Baseline, Cause, Check, Condition, Observation, Question, Subject, Task, Verdict};
 
-/// The live tasks of one service.
-#[derive(Clone, Debug)]
+/// The tasks of one service, counted.
+#[derive(Clone, Debug, Serialize)]
 pub struct Service {
-    pub subject: Subject,
-    /// Its tasks finish by themselves, so their number says nothing.
-    pub is_job: bool,
-    /// The number of live tasks, by agent ID.
-    pub live: BTreeMap<String, usize>,
-    /// The number of healthy tasks, by agent ID.
-    pub healthy: BTreeMap<String, usize>,
+    pub name: String,
+    pub framework_id: String,
+    pub framework_name: String,
+    /// Otherwise its name is a guess.
+    pub labeled: bool,
+    /// One of its tasks has finished by itself.
+    pub presumed_job: bool,
+    /// The tasks that are starting or running.
+    pub replicas: usize,
+    pub healthy: usize,
+    /// The agents that have a replica.
+    pub agents: usize,
+    /// The tasks that failed within [`crate::WINDOW_SECONDS`].
+    pub recent_failures: usize,
+    /// What [`crate::assess`] finds wrong with it.
+    pub problems: Vec<String>,
 }
 
-/// The services that have a live task.
+/// All services, including those whose tasks have ended.
 pub fn services(now: &Observation<'_>) -> Vec<Service> {
     let index = Index::new(now);
-    let all = index.services.iter().map(|((framework, name), tasks)| {
-        let (mut live, mut healthy) = (BTreeMap::new(), BTreeMap::new());
-        for task in tasks.iter().filter(|task| task.is_live()) {
-            *live.entry(task.agent_id.to_string()).or_default() += 1;
-            if index.is_healthy(task) {
-                *healthy.entry(task.agent_id.to_string()).or_default() += 1;
-            }
+    let mut problems = BTreeMap::<_, Vec<_>>::new();
+    for check in crate::assess_index(&index).blocking() {
+        problems
+            .entry(check.subject.clone())
+            .or_default()
+            .push(check.detail.clone());
+    }
+    let mut services = Vec::new();
+    for ((framework, name), tasks) in &index.services {
+        let live: Vec<_> = tasks.iter().filter(|task| task.is_live()).collect();
+        let agents: HashSet<_> = live.iter().map(|task| &task.agent_id).collect();
+        let failures = tasks
+            .iter()
+            .filter(|task| task.condition() == Condition::Crashed && index.is_recent(task));
+        let mut problems = problems
+            .remove(&index.subject(framework, name))
+            .unwrap_or_default();
+        if !live.is_empty() && !index.is_subscribed(framework) {
+            problems.push("its scheduler is not subscribed".to_owned());
         }
-        Service {
-            subject: index.subject(framework, name),
-            is_job: is_job(tasks),
-            live,
-            healthy,
-        }
-    });
-    all.filter(|service| !service.live.is_empty()).collect()
+        services.push(Service {
+            name: name.clone(),
+            framework_id: framework.to_string(),
+            framework_name: index.framework_name(framework).to_owned(),
+            labeled: tasks.iter().any(|task| task.service_label.is_some()),
+            presumed_job: is_job(tasks),
+            replicas: live.len(),
+            healthy: live.iter().filter(|task| index.is_healthy(task)).count(),
+            agents: agents.len(),
+            recent_failures: failures.count(),
+            problems,
+        });
+    }
+    services
 }
 
 pub(crate) fn is_job(tasks: &[&Task<'_>]) -> bool {
     tasks
         .iter()
-        .any(|task| task.condition() == Condition::Finished && !task.has_health_check)
+        .any(|task| task.condition() == Condition::Finished && task.may_be_job())
 }
 
 pub(crate) fn assess(index: &Index<'_>) -> Vec<Check> {
@@ -160,7 +186,7 @@ fn judge<'a>(index: &Index<'a>, subject: Subject, tasks: &[&'a Task<'a>]) -> Opt
     })
 }
 
-pub(crate) fn compare<'a>(index: &Index<'a>, before: &'a Baseline, change: &Change) -> Vec<Check> {
+pub(crate) fn compare<'a>(index: &Index<'a>, before: &'a Baseline) -> Vec<Check> {
     let mut checks = Vec::new();
     for (framework, services) in &before.services {
         for (name, recorded) in services.iter().filter(|(_, one)| !one.healthy.is_empty()) {
@@ -169,12 +195,6 @@ pub(crate) fn compare<'a>(index: &Index<'a>, before: &'a Baseline, change: &Chan
                 .get(&(framework.as_str(), name.clone()))
                 .map_or(&[][..], Vec::as_slice);
             let subject = index.subject(framework, name);
-            // Some executors report a replica that a drain stopped as finished.
-            let elsewhere: Vec<_> = tasks
-                .iter()
-                .copied()
-                .filter(|task| !change.drained.contains(&*task.agent_id))
-                .collect();
             checks.push(if index.is_completed(framework) {
                 Check::new(
                     Question::Replicas,
@@ -182,7 +202,9 @@ pub(crate) fn compare<'a>(index: &Index<'a>, before: &'a Baseline, change: &Chan
                     Verdict::NotTested,
                     "its framework has ended",
                 )
-            } else if recorded.is_job || is_job(&elsewhere) {
+            } else if (recorded.is_job || is_job(tasks))
+                && !is_job_in_doubt(index, recorded, tasks, before.time)
+            {
                 Check::new(
                     Question::Replicas,
                     subject,
@@ -190,11 +212,30 @@ pub(crate) fn compare<'a>(index: &Index<'a>, before: &'a Baseline, change: &Chan
                     "its tasks are jobs that finish",
                 )
             } else {
-                compare_service(index, subject, recorded, &elsewhere, change, before.time)
+                compare_service(index, subject, recorded, tasks, before.time)
             });
         }
     }
     checks
+}
+
+/// A presumed job may be a service, one of whose replicas once exited with 0. If it has lost a task on a reregistered agent, it is
+/// compared as a service until another task finishes.
+fn is_job_in_doubt(
+    index: &Index<'_>,
+    recorded: &Recorded,
+    tasks: &[&Task<'_>],
+    since: f64,
+) -> bool {
+    let is_lost = |task: &&Task<'_>| {
+        let agent = index.agents.get(&*task.agent_id);
+        matches!(task.condition(), Condition::Crashed | Condition::Displaced)
+            && recorded.healthy.contains_key(&*task.id)
+            && agent.is_some_and(|agent| agent.registered > since)
+    };
+    let has_finished =
+        |task: &&Task<'_>| task.condition() == Condition::Finished && task.updated > since;
+    tasks.iter().any(is_lost) && !tasks.iter().any(has_finished)
 }
 
 fn compare_service<'a>(
@@ -202,7 +243,6 @@ fn compare_service<'a>(
     subject: Subject,
     recorded: &Recorded,
     tasks: &[&'a Task<'a>],
-    change: &Change,
     since: f64,
 ) -> Check {
     // A scheduler may reuse an ID. The live task comes last, and so overrides the others.
@@ -213,11 +253,7 @@ fn compare_service<'a>(
         .map(|task| (&*task.id, *task))
         .collect();
     let (mut expected, mut unseen) = (recorded.healthy.len(), 0);
-    for (id, _) in recorded
-        .healthy
-        .iter()
-        .filter(|(_, agent)| !change.drained.contains(*agent))
-    {
+    for id in recorded.healthy.keys() {
         match by_id.get(id.as_str()) {
             Some(task) if matches!(task.condition(), Condition::Finished | Condition::Stopped) => {
                 expected -= 1
@@ -225,10 +261,6 @@ fn compare_service<'a>(
             Some(task) if !index.is_cut_off(task) => {}
             _ => unseen += 1,
         }
-    }
-    // Replicas that the scheduler has replaced, rather than given up, are still expected.
-    if !change.drained.is_empty() {
-        expected = expected.max(live.len().min(recorded.healthy.len()));
     }
     let healthy = live.iter().filter(|task| index.is_healthy(task)).count();
     let count = format!("{healthy} of {expected} replicas are healthy");

@@ -1,4 +1,7 @@
-//! The service that a task is a replica of. Mesos has no such field, so it is derived from the task's name.
+//! The service that a task is a replica of. Mesos has no such field, so it comes from a label, or is guessed from the task's name.
+
+/// The key of the task label that names a service.
+pub const LABEL: &str = "mesos.service";
 
 /// Stands for a UUID.
 const MARK: &str = "\0";
@@ -6,6 +9,8 @@ const UUID_LENGTH: usize = 36;
 /// The shortest hexadecimal word that counts as generated.
 const HASH_LENGTH: usize = 8;
 const MILLISECONDS_LENGTH: usize = 13;
+/// How many generated words of a name may still belong to its service.
+const MOST_KEPT_WORDS: usize = 3;
 const NUMBERED: &str = "(numbered)";
 
 fn is_separator(letter: char) -> bool {
@@ -60,25 +65,38 @@ fn names_the_service(name: &str, id: &str) -> bool {
         || id.starts_with(name) && words.windows(2).any(is_singularity)
 }
 
-/// Without generated words and the separators before them, or else without the digits at its end.
-fn stem(name: &str) -> String {
-    let (mut stem, mut rest) = (String::new(), name);
+/// Removes the generated words after the first `kept`, with the separators before them.
+fn without_generated_words(name: &str, kept: usize) -> String {
+    let mut result = String::new();
+    let mut rest = name;
+    let mut generated = 0;
     while !rest.is_empty() {
         let from_word = rest.trim_start_matches(is_separator);
         let after = from_word.trim_start_matches(|letter| !is_separator(letter));
-        if !is_generated(&from_word[..from_word.len() - after.len()]) {
-            stem.push_str(&rest[..rest.len() - after.len()]);
+        let is_generated = is_generated(&from_word[..from_word.len() - after.len()]);
+        generated += usize::from(is_generated);
+        if !is_generated || generated <= kept {
+            result.push_str(&rest[..rest.len() - after.len()]);
         }
         rest = after;
     }
+    result
+}
+
+/// Without generated words, or else without the digits at its end.
+fn stem(name: &str) -> String {
+    let mut stem = without_generated_words(name, 0);
     if stem == name {
         stem.truncate(name.trim_end_matches(|c: char| c.is_ascii_digit()).len());
     }
     stem.replace(MARK, "").trim_matches(is_separator).to_owned()
 }
 
-/// The service of the task with this name and ID. It is unique only within a framework.
-pub fn of(name: &str, id: &str) -> String {
+/// The service of the task with this [`LABEL`], name and ID. It is unique only within a framework.
+pub fn of(label: Option<&str>, name: &str, id: &str) -> String {
+    if let Some(label) = label {
+        return label.to_owned();
+    }
     let (name, id) = (mark_uuids(name), mark_uuids(id));
     if !name.is_empty() && !name.contains(MARK) && names_the_service(&name, &id) {
         // A task of a Marathon pod is named after its container alone.
@@ -93,7 +111,24 @@ pub fn of(name: &str, id: &str) -> String {
     }
 }
 
-/// A cheap hash of a task's name without all that may be generated. Replicas of a service share it, and other services rarely do.
+/// Each service that a task without the label may belong to: `redis-6379-0` gives `redis`, `redis-6379` and itself.
+pub(crate) fn possible_names(name: &str, id: &str) -> Vec<String> {
+    let mut names = vec![of(None, name, id)];
+    let whole = if name.is_empty() { id } else { name };
+    let marked = mark_uuids(whole);
+    if names_the_service(&marked, &mark_uuids(id)) {
+        return names;
+    }
+    let partial = (1..=MOST_KEPT_WORDS).map(|kept| without_generated_words(&marked, kept));
+    for candidate in partial.chain([whole.to_owned()]) {
+        if !candidate.contains(MARK) && !names.contains(&candidate) {
+            names.push(candidate);
+        }
+    }
+    names
+}
+
+/// A cheap hash of a task's [`LABEL`], or else its name, without all that may be generated. Replicas of a service share it, and other services rarely do.
 pub fn fingerprint(name: &str) -> u64 {
     let letters = name
         .bytes()

@@ -13,6 +13,8 @@ const LONGEST_PATH: usize = 60;
 pub struct Task<'a> {
     pub id: Cow<'a, str>,
     pub name: Cow<'a, str>,
+    /// The first value of the label [`crate::service::LABEL`] that is not empty.
+    pub service_label: Option<Cow<'a, str>>,
     pub framework_id: Cow<'a, str>,
     pub agent_id: Cow<'a, str>,
     pub state: TaskState,
@@ -48,7 +50,7 @@ pub enum Condition {
 
 impl Task<'_> {
     pub fn service(&self) -> String {
-        crate::service::of(&self.name, &self.id)
+        crate::service::of(self.service_label.as_deref(), &self.name, &self.id)
     }
 
     pub fn condition(&self) -> Condition {
@@ -74,6 +76,25 @@ impl Task<'_> {
             self.condition(),
             Condition::Starting | Condition::Healthy | Condition::Unhealthy
         )
+    }
+
+    /// Marathon runs no jobs.
+    pub(crate) fn may_be_job(&self) -> bool {
+        !self.has_health_check && !self.id.contains("._app.")
+    }
+
+    /// Seconds since its first status, or 0 without one.
+    pub(crate) fn age(&self, now: f64) -> f64 {
+        if self.started == 0.0 {
+            0.0
+        } else {
+            now - self.started
+        }
+    }
+
+    /// Seconds from its first status to its last.
+    pub(crate) fn duration(&self) -> f64 {
+        self.updated - self.started
     }
 
     pub(crate) fn ran(&self) -> bool {

@@ -1,8 +1,8 @@
 //! Small clusters with known outcomes, and long runs of random failures.
 
 use outcomes::{
-    Agent, Baseline, Cause, Change, Framework, Gap, Observation, Question, Task, Verdict, assess,
-    brief, compare,
+    Agent, Baseline, Cause, Framework, Gap, Observation, Question, Task, Verdict, assess, brief,
+    compare,
 };
 use proto::mesos::TaskState::{self, TaskFailed, TaskFinished, TaskKilled, TaskRunning};
 use proto::mesos::task_status::Reason;
@@ -73,7 +73,7 @@ fn causes(cluster: &Cluster) -> Vec<Cause> {
 }
 
 fn verdict(before: &Baseline, cluster: &Cluster) -> Verdict {
-    compare(before, cluster, &Change::default()).verdict()
+    compare(before, cluster).verdict()
 }
 
 #[test]
@@ -94,16 +94,11 @@ fn scaling_down_passes_and_an_unhealthy_replica_fails_unless_it_was_so_before() 
 }
 
 #[test]
-fn a_drain_passes_only_when_the_replacement_is_healthy() {
+fn a_displaced_replica_is_missed_until_its_replacement_is_healthy() {
     let mut cluster = with("web", 3, TaskRunning);
-    let (before, change) = (
-        Baseline::of(&cluster),
-        Change {
-            drained: ["0".to_owned()].into(),
-        },
-    );
+    let before = Baseline::of(&cluster);
     let cause = |cluster: &Cluster| {
-        compare(&before, cluster, &change)
+        compare(&before, cluster)
             .blocking()
             .find_map(|check| check.cause)
     };
@@ -195,7 +190,7 @@ fn a_restarted_agent_is_compared_with_its_own_past() {
     let before = Baseline::of(&cluster);
     cluster.agents[0].registered = cluster.time + 0.5;
     (0..4).for_each(|_| _ = launch(&mut cluster, "job", 0, TaskFailed));
-    let after = compare(&before, &cluster, &Change::default());
+    let after = compare(&before, &cluster);
     assert!(
         after
             .blocking()
@@ -300,4 +295,18 @@ fn a_shortened_message_keeps_its_cause() {
             && text.ends_with(": No such file")
             && text.chars().count() <= 300
     );
+}
+
+#[test]
+fn a_presumed_job_that_lost_a_task_in_a_restart_must_finish_one_or_replace_it() {
+    for state in [TaskFinished, TaskRunning] {
+        let mut cluster = with("worker", 3, TaskRunning);
+        launch(&mut cluster, "worker", 0, TaskFinished);
+        let before = Baseline::of(&cluster);
+        kill(&mut cluster, 0, Some(Reason::SlaveDisconnected));
+        cluster.agents[0].registered = cluster.time;
+        assert_eq!(verdict(&before, &cluster), Verdict::Failed);
+        launch(&mut cluster, "worker", 1, state);
+        assert!(verdict(&before, &cluster) < Verdict::Unknown);
+    }
 }

@@ -10,13 +10,15 @@ from harness.sim_agent import SimAgent
 from harness.waiting import eventually
 
 
-def populate(agent: SimAgent, tasks: list[Any]) -> None:
+def populate(agent: SimAgent, tasks: list[Any], service_labels: dict[str, str] | None = None) -> None:
     """Reregisters with these tasks: (scheduler, ID, name, state, more of its status)."""
     listed = []
     for scheduler, task_id, name, state, more in tasks:
         status = agent.status_message(scheduler.framework_id, task_id, state, **more)[1].update.status
         statuses = [] if state == "TASK_STAGING" else [status]
         listed.append(agent.task(scheduler.framework_id, task_id, state, cpus=0.5, mem=256, role="dev", statuses=statuses) | {"name": name})
+        if service_labels and task_id in service_labels:
+            listed[-1]["labels"] = {"labels": [{"key": "mesos.service", "value": service_labels[task_id]}]}
     agent.reregister(wait=False, tasks=listed, frameworks=[scheduler.framework for scheduler in {one[0] for one in tasks}])
 
 

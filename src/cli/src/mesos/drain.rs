@@ -2,8 +2,11 @@
 
 mod batch;
 mod health;
+mod observer;
+mod probes;
 mod rolling;
 mod selection;
+mod warnings;
 
 use std::num::NonZeroUsize;
 use std::time::Duration;
@@ -61,7 +64,10 @@ pub struct Drain {
     /// Wait after each agent until its services are healthy elsewhere, at most for this long [default: 10m]
     #[arg(long, value_name = "DURATION", require_equals = true, num_args = 0..=1, default_missing_value = "10m", value_parser = time::duration)]
     wait_healthy: Option<Duration>,
-    /// Do not wait for this service or framework; can be repeated
+    /// How long a replacement must stay healthy before it counts
+    #[arg(long, value_name = "DURATION", requires = "wait_healthy", default_value = "10s", value_parser = time::duration)]
+    min_healthy: Duration,
+    /// Do not wait for this service, job or framework; can be repeated
     #[arg(long, value_name = "NAME", requires = "wait_healthy")]
     ignore: Vec<String>,
 }
@@ -101,7 +107,7 @@ impl Target {
         );
         let mut touched = Touched::agents(&snapshot, &[agent]);
         if matches!(undo, Undo::Impossible) {
-            touched.warnings = health::outages(&snapshot, &[&[agent]]);
+            touched.warnings = warnings::outages(&snapshot, &[&[agent]]);
         }
         let proceed = match undo {
             Undo::Possible => self.preview.allows(&change, &touched, cluster.format)?,
@@ -157,19 +163,16 @@ impl Drain {
     }
 
     fn warnings(&self, snapshot: &Snapshot, agents: &[&Agent]) -> Vec<String> {
-        let mut warnings = health::outages(snapshot, &self.groups(agents));
-        let selected = health::change(agents).drained;
+        let mut warnings = warnings::outages(snapshot, &self.groups(agents));
+        let selected = warnings::ids(agents);
         let is_spare =
             |agent: &Agent| agent.state == AgentState::Active && !selected.contains(&agent.id);
         if self.wait_healthy.is_some() && !snapshot.agents.iter().any(is_spare) {
             warnings.push("no active agent would be left for the replacements".to_owned());
         }
-        if self.wait_healthy.is_some() {
-            warnings.extend(health::jobs(snapshot, &selected));
-        }
         for name in &self.ignore {
             let has_name = |task: &Task| {
-                [&task.service, &task.framework_name, &task.framework_id].contains(&name)
+                outcomes::drain::is_named(&task.observation(), &task.framework_name, name)
             };
             if !snapshot.tasks.iter().any(has_name) {
                 warnings.push(format!(

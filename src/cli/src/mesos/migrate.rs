@@ -60,7 +60,7 @@ pub enum Command {
 
 #[derive(clap::Args)]
 pub struct CanaryOptions {
-    /// Run a small task on each agent that has restarted or joined
+    /// Run a small task on each agent that has restarted or joined, or on any agent after a change of masters
     #[arg(long)]
     pub canary: bool,
     /// Role of the canary
@@ -103,6 +103,15 @@ pub struct CanaryOptions {
     )]
     #[arg(value_parser = super::time::duration)]
     pub canary_timeout: Duration,
+    /// How much of that time the canary waits for offers
+    #[arg(
+        long,
+        requires = "canary",
+        value_name = "DURATION",
+        default_value = "30s"
+    )]
+    #[arg(value_parser = super::time::duration)]
+    pub canary_offer_wait: Duration,
 }
 
 impl CanaryOptions {

@@ -60,8 +60,7 @@ impl Selection {
         self.framework
             .as_ref()
             .is_none_or(|id| *id == task.framework_id)
-            && ([&task.name, &task.id].into_iter().any(matches)
-                || outcomes::service::of(&task.name, &task.id) == self.name)
+            && ([&task.name, &task.id].into_iter().any(matches) || task.service_name() == self.name)
     }
 }
 

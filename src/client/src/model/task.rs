@@ -54,6 +54,12 @@ pub struct Label {
     value: String,
 }
 
+impl Label {
+    pub(crate) fn names_service(&self) -> bool {
+        self.key == outcomes::service::LABEL && !self.value.is_empty()
+    }
+}
+
 impl fmt::Display for Label {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}={}", self.key, self.value)
@@ -130,6 +136,15 @@ impl Json {
 }
 
 impl Task {
+    pub fn service_label(&self) -> Option<&str> {
+        let label = self.labels.iter().find(|label| label.names_service())?;
+        Some(&label.value)
+    }
+
+    pub fn service_name(&self) -> String {
+        outcomes::service::of(self.service_label(), &self.name, &self.id)
+    }
+
     pub fn container_type(&self) -> Option<String> {
         self.container.value()["type"].as_str().map(str::to_owned)
     }

@@ -1,14 +1,17 @@
 // What operators change, each by one request: the master authenticates and authorizes it like any other.
 import { call, postForm } from './api.js'
+import { taskStates } from './bars.js'
 import { agents, model } from './cluster.js'
 import { reservations } from './columns.js'
 import { ask, field } from './dialog.js'
 import { h, note } from './dom.js'
 import { count, resources, rolesOf } from './format.js'
 import { isActive } from './model.js'
+import { outages } from './service.js'
 import { read } from './sources.js'
 
 const LISTED = 200 // of each kind in a preview
+const LISTED_OUTAGES = 10
 const AMOUNT = { type: 'number', min: 0, step: 'any' }
 
 export const effect = (text, final) => h('p', {}, text, final && h('strong', { class: 'bad' }, ' This cannot be undone.'))
@@ -40,10 +43,21 @@ function rolePlan(name) {
   return plan(activeTasks((task) => within(task.role)), reservationsOf(within), frameworks)
 }
 
+function outageWarnings(agent) {
+  const stateOf = taskStates()
+  const lines = outages(model(), agent, (task) => stateOf(task) === 'running').map(({ framework, name, replicas }) => {
+    const owner = framework ? `framework ${model().frameworks.get(framework)?.name || framework}` : 'several frameworks'
+    return `Warning: service ${name} of ${owner} would lose all its replicas (${replicas})`
+  })
+  if (lines.length > LISTED_OUTAGES) lines.push(`and ${lines.splice(LISTED_OUTAGES).length} more`)
+  return lines.map((line) => h('p', { class: 'bad' }, line))
+}
+
 export const drain = ({ id, hostname }) => ask({
   verb: 'Drain', subject: hostname ?? id, optional: true,
   fields: [field('Maximum grace period, seconds', 'grace', { ...AMOUNT, placeholder: "each task's own" }), field('Mark gone when drained', 'gone', { type: 'checkbox' })],
-  preview: ({ gone }) => [effect(`Its tasks are killed, and it ${gone ? 'is removed with its reservations' : 'is deactivated until you reactivate it'}.`, true), agentPlan([id])],
+  preview: ({ gone }) => [effect(`Its tasks are killed, and it ${gone ? 'is removed with its reservations' : 'is deactivated until you reactivate it'}.`, true),
+    outageWarnings(id), note('This does not wait for replacements. "mesos agent drain --wait-healthy" does.'), agentPlan([id])],
   change: ({ grace, gone }) => call('DRAIN_AGENT', {
     agent_id: { value: id }, mark_gone: Boolean(gone), max_grace_period: grace ? { seconds: Math.floor(grace), nanos: Math.floor((grace % 1) * 1e9) } : undefined }),
 })

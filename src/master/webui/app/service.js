@@ -1,6 +1,9 @@
-// The service that a task is a replica of. Mesos has no such field, so it is derived from the task's name.
-// This mirrors outcomes/src/service.rs, because tasks arrive by the event stream, also from Apache masters; the suite `triage` compares the two.
+// The service that a task is a replica of. Mesos has no such field, so it comes from a label, or is guessed from the task's name.
+// This mirrors service.rs and drain/groups.rs of the crate `outcomes`, because tasks arrive by the event stream, also from Apache masters; the suite `triage` compares the two.
+import { tally } from './format.js'
 
+const LABEL = 'mesos.service'
+const LIVE = new Set(['TASK_STAGING', 'TASK_STARTING', 'TASK_RUNNING'])
 const UUID = /[\da-f]{8}(?:[-_][\da-f]{4}){3}[-_][\da-f]{12}/gi
 const MARK = '\0' // stands for a UUID
 const WORD = /[-._ :/#]+([^-._ :/#]*)|^([^-._ :/#]+)/g
@@ -13,9 +16,15 @@ const namesTheService = (name, id) => /\.(?:instance-|marathon-)?\0/.test(id)
   || (/(?:^|-)\d+-\0$/.test(id) && name.split(/[./]/).length > 2)
   || (id.startsWith(name) && /(?:^|-)\d{13}-\d+(?:-|$)/.test(id))
 
-// Without generated words and the separators before them, or else without the digits at its end.
+// Removes the generated words after the first `kept`, with the separators before them.
+function withoutGeneratedWords(name, kept) {
+  let generated = 0
+  return name.replace(WORD, (all, word, first) => (GENERATED.test(word ?? first) && ++generated > kept ? '' : all))
+}
+
+// Without generated words, or else without the digits at its end.
 function stem(name) {
-  const rest = name.replace(WORD, (all, word, first) => (GENERATED.test(word ?? first) ? '' : all))
+  const rest = withoutGeneratedWords(name, 0)
   return (rest === name ? name.replace(LAST_DIGITS, '') : rest).replaceAll(MARK, '').match(TRIMMED)?.[0]
 }
 
@@ -26,4 +35,60 @@ function derive(name, id) {
   return container?.startsWith(name) ? `${pod}.${name}` : name
 }
 
-export const serviceOf = (task) => (task.service ??= derive(task.name.replace(UUID, MARK), task.id.replace(UUID, MARK)))
+const labelOf = (task) => task.labels?.find(({ key, value }) => key === LABEL && value)?.value
+
+export const serviceOf = (task) => (task.service ??= labelOf(task) ?? derive(task.name.replace(UUID, MARK), task.id.replace(UUID, MARK)))
+
+// Each service that a task may belong to: "redis-6379-0" gives "redis", "redis-6379" and itself.
+function possibleNames(task) {
+  const whole = task.name || task.id
+  const marked = whole.replace(UUID, MARK)
+  if (labelOf(task) || namesTheService(marked, task.id.replace(UUID, MARK))) return [serviceOf(task)]
+  const partial = [1, 2, 3].map((kept) => withoutGeneratedWords(marked, kept)).filter((name) => !name.includes(MARK))
+  return new Set([serviceOf(task), ...partial, whole])
+}
+
+// Each set of tasks that may be one service, the listed services first. `framework` is null if it spans several.
+function possibleServices(tasks) {
+  const groups = new Map()
+  function add(framework, name, task) {
+    const key = JSON.stringify([framework, name])
+    if (!groups.has(key)) groups.set(key, { framework, name, members: [] })
+    groups.get(key).members.push(task)
+  }
+  for (const task of tasks) add(task.framework_id, serviceOf(task), task)
+  const listed = new Set(groups.values())
+  for (const { framework, name: listedName, members } of listed) {
+    const own = members.filter((task) => serviceOf(task) === listedName)
+    // Two frameworks that each count their tasks both have a "task-0", by coincidence.
+    const hasOneName = own.every((task) => task.name === own[0].name)
+    for (const task of own) {
+      for (const name of possibleNames(task)) {
+        if (name !== listedName) add(framework, name, task)
+        if (name === listedName || hasOneName) add(null, name, task)
+      }
+    }
+  }
+  const isReplicated = ({ framework, members }) => (framework ? members.length > 1 : members.some((task) => task.framework_id !== members[0].framework_id))
+  return [...groups.values()].filter((group) => listed.has(group) || isReplicated(group))
+}
+
+// The services that have all their working replicas on this agent, the largest first. `isRunning` excludes unhealthy tasks and those out of contact.
+export function outages({ tasks, frameworks }, agent, isRunning) {
+  const live = tasks.filter((task) => LIVE.has(task.state))
+  const affected = new Set(live.filter((task) => task.slave_id === agent).map(serviceOf))
+  const related = live.filter((task) => affected.has(serviceOf(task)))
+  const namesakeKey = (task) => JSON.stringify([frameworks.get(task.framework_id)?.name, serviceOf(task)])
+  const namesakes = tally(related, namesakeKey)
+  const found = new Map()
+  for (const { framework, name, members } of possibleServices(related)) {
+    // Several runs of one scheduler, with one task each, are judged together.
+    if (members.length === 1 && namesakes.get(namesakeKey(members[0])) > 1) continue
+    const running = members.filter(isRunning)
+    const healthy = running.filter((task) => task.statuses.at(-1)?.healthy)
+    const replicas = [healthy, running, members].find((list) => list.length > 0)
+    const key = JSON.stringify(replicas.map((task) => [task.framework_id, task.id]))
+    if (!found.has(key) && replicas.every((task) => task.slave_id === agent)) found.set(key, { framework, name, replicas: replicas.length })
+  }
+  return [...found.values()].sort((a, b) => b.replicas - a.replicas)
+}

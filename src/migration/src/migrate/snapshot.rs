@@ -1,8 +1,10 @@
 //! `mesos migrate snapshot`: records what `verify` will look for.
 //!
-//! [`observe`] and [`masters`] send the requests; [`record`], [`sighting`], [`holdings`] and [`work`] turn the responses into the
+//! [`observe`], [`masters`] and [`diagnosis`] send the requests; [`record`], [`sighting`], [`holdings`], [`capacity`] and [`work`] turn the responses into the
 //! [`model`]; [`file`] stores it.
 
+pub mod capacity;
+pub mod diagnosis;
 pub mod file;
 mod holdings;
 mod masters;
@@ -33,9 +35,11 @@ use model::{AgentState, Snapshot, Work};
 pub const MOST_ROWS: usize = 20;
 
 async fn take(cluster: &Cluster) -> Result<Snapshot, Failure> {
+    // Without them, `verify` regards each finding as new.
+    let diagnoses = diagnosis::read(&cluster.master).await.unwrap_or_default();
     let reading = observe::observe(cluster, None).await?;
     Ok(Snapshot {
-        work: Some(Work::of(&reading.observed, &reading.state)),
+        work: Some(Work::of(&reading.observed, &reading.state, &diagnoses)),
         ..reading.state
     })
 }

@@ -2,10 +2,12 @@
 //!
 //! An [`inquiry`] asks the masters, and each agent that has reregistered or is in doubt ([`witness`]). The [`evidence`] is
 //! compared with the snapshot in pure code: [`agents`], [`tasks`], [`reservations`] and [`masters`] each return a
-//! [`finding`] for what they cannot account for. [`work`] adds the shared assessment of outcomes, and the [`canary`] runs last.
+//! [`finding`] for what they cannot account for. [`work`] adds the shared assessment of outcomes, [`daemons`] adds
+//! resources and doctor's findings, and the [`canary`] runs last.
 
 mod agents;
 mod canary;
+mod daemons;
 mod evidence;
 mod finding;
 mod inquiry;
@@ -81,6 +83,7 @@ async fn settle(
             Err(failure) if matches!(failure.kind, Kind::Unreachable | Kind::NotFound) => {
                 Some("a leading master".to_owned())
             }
+            Err(failure) if failure.is_transient() => Some(format!("the leader. {failure}")),
             Err(_) => None,
             Ok(findings) => awaited(findings, !inquiry.unchecked.is_empty(), &mut was_settled),
         };

@@ -7,8 +7,9 @@ use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::Instant;
 
-use super::health::{Health, unreplicated};
+use super::health::Health;
 use super::selection::Selection;
+use super::warnings::ids;
 use super::{
     Drain, INTERVALS, STILL_DRAINING, Wait, reactivate_when_drained, rolling, state_of, wait,
 };
@@ -204,12 +205,8 @@ pub async fn drain(cluster: &mut Cluster, command: &Drain) -> Result<(), Failure
         let Some(limit) = command.wait_healthy else {
             return drain_all(cluster, command, &agents, &mut results).await;
         };
-        let health = Health {
-            limit,
-            ignored: &command.ignore,
-            unreplicated: unreplicated(&snapshot, &command.groups(&agents)),
-        };
-        rolling::drain(cluster, command, &health, &snapshot, &agents, &mut results).await
+        let mut health = Health::new(command, limit, &snapshot, ids(&agents));
+        rolling::drain(cluster, command, &mut health, &agents, &mut results).await
     };
     let outcome = unless_interrupted(all).await;
     results.finish(outcome)

@@ -7,10 +7,11 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 use super::batch::{DRAINING, Results, wait_until_fewer};
-use super::health::{Health, change};
+use super::health::Health;
+use super::warnings::ids;
 use super::{Drain, state_of};
 use crate::mesos::client::Write;
-use crate::mesos::cluster::{Cluster, Snapshot};
+use crate::mesos::cluster::Cluster;
 use crate::mesos::model::{Agent, AgentState};
 use crate::mesos::output::{counted, note};
 use crate::mesos::{Failure, Kind};
@@ -27,35 +28,22 @@ pub fn split<'a>(agents: &'a [&'a Agent]) -> (&'a [&'a Agent], &'a [&'a Agent]) 
 pub async fn drain(
     cluster: &mut Cluster,
     command: &Drain,
-    health: &Health<'_>,
-    snapshot: &Snapshot,
+    health: &mut Health,
     agents: &[&Agent],
     results: &mut Results<'_>,
 ) -> Result<(), Failure> {
     let limit = command.wait.wait.flatten().unwrap_or(health.limit);
     let (begun, rest) = split(agents);
     drain_group(cluster, command, limit, begun, 0, results).await?;
-    // Right after an election the leader does not show which agents are drained.
-    let may_have_begun = |agent: &Agent| has_begun(agent) || agent.state == AgentState::Recovering;
-    let gone: Vec<_> = snapshot
-        .agents
-        .iter()
-        .filter(|agent| command.mark_gone && agent.state == AgentState::Gone)
-        .collect();
-    if !gone.is_empty() || snapshot.agents.iter().any(may_have_begun) {
-        health
-            .resume(cluster, change(&gone), &change(agents))
-            .await?;
+    health.resume(cluster).await?;
+    if !rest.is_empty() {
+        deactivate(cluster, rest, limit).await?;
     }
     let mut first = begun.len();
     for group in rest.chunks(command.max_parallel.get()) {
-        let change = change(group);
-        let before = health.baseline(cluster, &change).await?;
-        if first == begun.len() && rest.len() > 1 {
-            deactivate(cluster, rest, limit).await?;
-        }
+        health.prepare(cluster, &ids(group)).await?;
         drain_group(cluster, command, limit, group, first, results).await?;
-        health.restored(cluster, &before, &change).await?;
+        health.restored(cluster).await?;
         first += group.len();
     }
     note(&format!(
@@ -65,7 +53,7 @@ pub async fn drain(
     Ok(())
 }
 
-/// Otherwise replacements could gather on an agent that is drained later, and all stop at once.
+/// Otherwise new jobs would keep arriving, and replacements could gather on an agent that is drained later, and all stop at once.
 async fn deactivate(
     cluster: &mut Cluster,
     agents: &[&Agent],

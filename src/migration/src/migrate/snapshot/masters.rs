@@ -8,6 +8,7 @@ use client::{Failure, Kind, Server};
 use outcomes::{Gap, Question, Quorum};
 
 use super::model::{Master, Snapshot};
+use super::observe::now_ms;
 use crate::migrate::survey;
 
 /// Fills in the masters. Returns the votes, if the registry has several replicas or had them at the `earlier` snapshot.
@@ -42,17 +43,19 @@ async fn find(cluster: &Cluster, earlier: Option<&Snapshot>) -> Result<Vec<Serve
 }
 
 async fn examine(servers: &[Server]) -> BTreeMap<String, Master> {
-    let ask = |server: Server| async move { server.metrics().await };
+    let ask = |server: Server| async move { Ok(describe(&server.metrics().await?)) };
     let answers = survey::ask_all("Asking masters", servers.to_vec(), ask).await;
-    let masters = answers
-        .into_iter()
-        .map(|answer| describe(&answer.unwrap_or_default()));
+    let masters = answers.into_iter().map(Result::unwrap_or_default);
     servers.iter().map(Server::address).zip(masters).collect()
 }
 
 fn describe(metrics: &Metrics) -> Master {
     let elected = metrics.is_set("master/elected");
+    let uptime_ms = metrics
+        .value("master/uptime_secs")
+        .map(|seconds| (seconds * 1000.0) as u64);
     Master {
+        started_ms: uptime_ms.map(|uptime| now_ms().saturating_sub(uptime)),
         leader: elected == Some(true),
         // A master adds its own metrics after those of its log. With `--registry=in_memory` it has no log.
         ready: elected.is_some() && metrics.is_set("registrar/log/recovered") != Some(false),

@@ -8,6 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use client::model::TaskState;
 use serde::{Deserialize, Serialize};
 
+use super::capacity::Capacity;
+
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Snapshot {
     /// Milliseconds since 1970 on the workstation's clock, before the first request.
@@ -44,6 +46,12 @@ pub struct Work {
     pub lasting: BTreeSet<String>,
     /// Why tasks may be missing from the snapshot.
     pub unseen: Option<String>,
+    /// By agent ID. Release 0.5.0 did not record this field or the next.
+    #[serde(default)]
+    pub capacities: BTreeMap<String, Capacity>,
+    /// Doctor's findings that threaten work, as `FINDING/OBJECT`.
+    #[serde(default)]
+    pub threats: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -53,6 +61,9 @@ pub struct Master {
     pub ready: bool,
     /// The number of replicas that it knows.
     pub replicas: u64,
+    /// When its process started, on the workstation's clock.
+    #[serde(skip)]
+    pub started_ms: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -65,7 +65,7 @@ fn the_stored_samples_open_whole() {
             None => whole == part,
         }
     }
-    for format in [4, 6] {
+    for format in [4, 6, 7] {
         let formats = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat-tests/formats");
         let bytes = std::fs::read(format!("{formats}/{format}/migration-snapshot.json")).unwrap();
         let again = encode(&decode(&bytes).unwrap()).unwrap();

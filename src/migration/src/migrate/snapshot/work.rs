@@ -3,11 +3,12 @@
 use client::Observed;
 use outcomes::{Baseline, Observation, Question};
 
-use super::masters;
+use super::diagnosis::Diagnosis;
 use super::model::{Snapshot, Work};
+use super::{capacity, masters};
 
 impl Work {
-    pub fn of(observed: &Observed, state: &Snapshot) -> Self {
+    pub fn of(observed: &Observed, state: &Snapshot, diagnoses: &[Diagnosis]) -> Self {
         let mut observation = observed.observation();
         // More digits would not survive the file.
         observation.time = (observation.time * 1000.0).round() / 1000.0;
@@ -21,7 +22,18 @@ impl Work {
         // An infinite timeout is not a JSON number.
         let lasting = (observed.state.frameworks.iter())
             .filter(|one| !one.failover_timeout.is_null() && one.failover_timeout != 0.0);
+        let threats = diagnoses
+            .iter()
+            .filter(|diagnosis| diagnosis.threatens_work())
+            .flat_map(|diagnosis| diagnosis.objects.iter().map(|object| diagnosis.key(object)));
+        let capacities = observed
+            .state
+            .agents
+            .iter()
+            .map(|agent| (agent.id.clone(), capacity::of(&agent.total_resources)));
         Self {
+            threats: threats.collect(),
+            capacities: capacities.collect(),
             lasting: lasting.map(|one| one.id.clone()).collect(),
             baseline: Baseline::of(&observation),
             unseen: unseen.map(|check| check.detail.clone()),

@@ -1,8 +1,9 @@
-//! The canary: a short-lived framework that runs one small task on each changed agent.
+//! The canary: a short-lived framework that runs one small task on each changed agent, or on any agent after a change of masters.
 //!
 //! [`trial`] decides, and [`session`] talks to the leader. The framework has no failover timeout, so the leader removes it
 //! and its tasks even if this program is killed.
 
+mod room;
 mod session;
 mod trial;
 
@@ -12,18 +13,18 @@ use std::time::Duration;
 use cli::mesos::migrate::CanaryOptions;
 use cli::mesos::output::{counted, note};
 use cli::mesos::settings::Settings;
+use client::model::AgentState;
 use client::{Failure, Kind, Server};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::daemons::Changed;
 use super::finding::Verdict::{NotTested, Undecided};
 use super::finding::{Finding, Object};
 use session::Session;
-use trial::Trial;
+use trial::{Goal, Trial};
 
 pub const NAME: &str = "mesos-migrate-canary";
-/// Other frameworks may hold an agent's resources for any time.
-const OFFER_WAIT: Duration = Duration::from_secs(30);
 /// Long enough for an election.
 const CLEANUP_WAIT: Duration = Duration::from_secs(60);
 
@@ -49,29 +50,55 @@ impl<'a> Canary<'a> {
         })
     }
 
-    pub async fn run(&self, changed: &BTreeSet<String>) -> Results {
-        let mut results = Results::default();
-        let judgement = if changed.is_empty() {
+    pub async fn run(&self, changed: &Changed) -> Results {
+        let judgement = if changed.agents.is_empty() && !changed.masters {
             NotTested.because("No agent is known to have restarted or joined since the snapshot")
         } else {
-            note(&format!(
-                "Running the canary on {}",
-                counted(changed.len(), "agent")
-            ));
             match self.try_run(changed).await {
                 Ok(results) => return results,
                 Err(failure) => Undecided.because(failure.to_string()),
             }
         };
-        results.findings.push(judgement.about(Object::Canary, NAME));
-        results
+        Results {
+            findings: vec![judgement.about(Object::Canary, NAME)],
+            ..Results::default()
+        }
     }
 
-    async fn try_run(&self, changed: &BTreeSet<String>) -> Result<Results, Failure> {
+    async fn try_run(&self, changed: &Changed) -> Result<Results, Failure> {
+        let mut results = Results::default();
+        if !changed.agents.is_empty() {
+            note(&format!(
+                "Running the canary on {}",
+                counted(changed.agents.len(), "agent")
+            ));
+            results = self.run_trial(Goal::EachAgent, changed).await?;
+        }
+        // A launch on a changed agent has tested the masters too.
+        let is_untested = results.passed.is_empty()
+            && results
+                .findings
+                .iter()
+                .all(|finding| finding.verdict == NotTested);
+        if changed.masters && is_untested {
+            note("Running the canary on any agent, because the masters have changed");
+            let more = self.run_trial(Goal::AnyAgent, changed).await?;
+            results.passed = more.passed;
+            results.findings.extend(more.findings);
+        }
+        Ok(results)
+    }
+
+    async fn run_trial(&self, goal: Goal, changed: &Changed) -> Result<Results, Failure> {
         let master = self.settings.master().await?;
         let mut agents = master.admitted_agents(None).await?;
-        agents.retain(|agent| changed.contains(&agent.id));
-        let mut trial = Trial::new(self.options, &agents);
+        agents.retain(|agent| match goal {
+            Goal::EachAgent => changed.agents.contains(&agent.id),
+            Goal::AnyAgent => {
+                agent.state == AgentState::Active && !changed.agents.contains(&agent.id)
+            }
+        });
+        let mut trial = Trial::new(self.options, goal, &agents);
         if !trial.is_over() {
             let mut session = self.subscribe(master.clone(), None).await?;
             let outcome = self.drive(&mut session, &mut trial).await;
@@ -108,7 +135,10 @@ impl<'a> Canary<'a> {
 
     async fn drive(&self, session: &mut Session, trial: &mut Trial<'_>) -> Result<(), Failure> {
         let (start, limit) = (Instant::now(), self.options.canary_timeout);
-        for deadline in [start + OFFER_WAIT.min(limit), start + limit] {
+        for deadline in [
+            start + self.options.canary_offer_wait.min(limit),
+            start + limit,
+        ] {
             while !trial.is_over()
                 && Instant::now() < deadline
                 && let Ok(event) = timeout_at(deadline, session.next()).await

@@ -4,6 +4,8 @@ use serde::Serialize;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
+    /// A finding of doctor that does not count against the change.
+    Listed,
     /// The release cannot report it, or nothing has exercised it.
     NotTested,
     /// It did not work at the snapshot either.
@@ -26,6 +28,8 @@ pub enum Object {
     Framework,
     Service,
     Canary,
+    /// Of doctor.
+    Finding,
     Task,
     Reservation,
     Volume,
@@ -43,6 +47,7 @@ impl Object {
             Self::Framework => "framework",
             Self::Service => "service",
             Self::Canary => "canary",
+            Self::Finding => "finding",
             Self::Task => "task",
             Self::Reservation => "reservation",
             Self::Volume => "volume",

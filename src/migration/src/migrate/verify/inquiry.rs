@@ -1,19 +1,26 @@
 //! Collects evidence from masters and agents, once or repeatedly.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::time::Duration;
 
 use cli::mesos::cluster::Cluster;
 use client::model::Task;
-use client::{Failure, Server};
+use client::{Failure, Observed, Server};
 
+use super::daemons::{self, Changed};
 use super::evidence::{Evidence, History};
-use super::finding::{Finding, Verdict};
+use super::finding::{Finding, Object, Verdict};
 use super::witness::{self, Witness};
 use super::{canary, work};
+use crate::migrate::snapshot::diagnosis;
 use crate::migrate::snapshot::model::{AgentState, Snapshot};
 use crate::migrate::snapshot::observe::observe;
 use crate::migrate::snapshot::sighting::{self, Sightings};
 use crate::migrate::survey;
+
+/// The leader reuses the agents' reports for less than this, plus the second value for each agent.
+const REPORT_AGE_SECONDS: f64 = 2.0;
+const REPORT_AGE_SECONDS_PER_AGENT: f64 = 0.006;
 
 pub struct Inquiry<'a> {
     before: &'a Snapshot,
@@ -23,8 +30,7 @@ pub struct Inquiry<'a> {
     settled: HashMap<String, String>,
     /// The agents that could not be asked, with the cause.
     pub unchecked: BTreeMap<String, String>,
-    /// The agents that have restarted or joined.
-    pub changed: BTreeSet<String>,
+    pub changed: Changed,
     /// The agents that have registered again without a restart.
     reconnected: HashSet<String>,
 }
@@ -36,7 +42,7 @@ impl<'a> Inquiry<'a> {
             ended: Sightings::new(),
             settled: HashMap::new(),
             unchecked: BTreeMap::new(),
-            changed: BTreeSet::new(),
+            changed: Changed::default(),
             reconnected: HashSet::new(),
         }
     }
@@ -80,10 +86,14 @@ impl<'a> Inquiry<'a> {
                 History::Untouched | History::Unknown if self.before.agents.contains_key(id) => {
                     continue;
                 }
-                _ => self.changed.insert(id.clone()),
+                _ => self.changed.agents.insert(id.clone()),
             };
         }
-        self.reconnected.retain(|id| !self.changed.contains(id));
+        self.reconnected
+            .retain(|id| !self.changed.agents.contains(id));
+        let mut masters = now.masters.values();
+        self.changed.masters |= !evidence.has_same_leader()
+            || masters.any(|master| master.started_ms > Some(self.before.taken_ms));
         let tasks = &mut reading.observed.state.tasks;
         // Earlier canaries have had their own verdicts.
         tasks.retain(|task| task.name != canary::NAME || task.state.is_active());
@@ -92,7 +102,16 @@ impl<'a> Inquiry<'a> {
             &evidence,
             &reading.observed.observation(),
             &self.reconnected,
+            &self.changed,
         ));
+        findings.extend(daemons::resources(
+            self.before,
+            &reading.observed.state.agents,
+        ));
+        // After a loss the result is final, and doctor could only delay it.
+        if !findings.iter().any(|one| one.verdict == Verdict::Lost) {
+            findings.extend(self.ask_doctor(cluster, &evidence, &reading.observed).await);
+        }
         let open: HashSet<_> = (findings.iter())
             .filter(|finding| finding.verdict > Verdict::Expected)
             .map(|finding| &finding.agent_id)
@@ -104,6 +123,35 @@ impl<'a> Inquiry<'a> {
             };
         }
         Ok(findings)
+    }
+
+    async fn ask_doctor(
+        &self,
+        cluster: &Cluster,
+        evidence: &Evidence<'_>,
+        observed: &Observed,
+    ) -> Vec<Finding> {
+        let agents = &observed.state.agents;
+        let changed = agents
+            .iter()
+            .filter(|agent| self.changed.agents.contains(&agent.id));
+        // A report from before an agent's restart says nothing about it.
+        if let Some(registered) = changed.flat_map(|agent| agent.session).max() {
+            let oldest = REPORT_AGE_SECONDS + REPORT_AGE_SECONDS_PER_AGENT * agents.len() as f64;
+            let passed = (observed.time - registered as f64 / 1e9).clamp(0.0, oldest);
+            tokio::time::sleep(Duration::from_secs_f64(oldest - passed)).await;
+        }
+        match diagnosis::read(&cluster.master).await {
+            Ok(diagnoses) => daemons::findings(evidence, &self.changed, &diagnoses),
+            Err(failure) => {
+                let text = format!("Doctor's findings are unknown. {failure}");
+                vec![
+                    Verdict::Waiting
+                        .because(text)
+                        .about(Object::Cluster, "doctor"),
+                ]
+            }
+        }
     }
 
     fn remember(&mut self, mut ended: Sightings) {

@@ -11,14 +11,14 @@ use serde_json::json;
 
 use super::canary::Results;
 use super::finding::Verdict::{
-    self, Expected, Failing, Lost, NotTested, Preexisting, Undecided, Waiting,
+    self, Expected, Failing, Listed, Lost, NotTested, Preexisting, Undecided, Waiting,
 };
 use super::finding::{Finding, Object};
 use crate::migrate::snapshot::model::Snapshot;
 use crate::migrate::snapshot::{Counts, MOST_ROWS};
 
 /// Headings and JSON keys.
-const SECTIONS: [(&str, &str, &[Verdict]); 6] = [
+const SECTIONS: [(&str, &str, &[Verdict]); 7] = [
     ("Lost", "lost", &[Lost]),
     ("Failing", "failing", &[Failing]),
     ("Undecided", "undecided", &[Undecided, Waiting]),
@@ -29,6 +29,7 @@ const SECTIONS: [(&str, &str, &[Verdict]); 6] = [
         &[Preexisting],
     ),
     ("Not tested", "not_tested", &[NotTested]),
+    ("Other findings of doctor", "other_findings", &[Listed]),
 ];
 
 pub struct Report<'a> {
@@ -83,7 +84,9 @@ impl Report<'_> {
                 "UNDECIDED: no loss is proven, but the cluster has not settled.",
             ),
             Some(Expected) => (0, "passed", "PASSED, with expected losses."),
-            Some(Preexisting | NotTested) | None => (0, "passed", "PASSED: nothing was lost."),
+            Some(Preexisting | NotTested | Listed) | None => {
+                (0, "passed", "PASSED: nothing was lost.")
+            }
         };
         let taken = time::shown(self.before.taken_ms as f64 / 1000.0);
         if format == Format::Json {

@@ -246,6 +246,7 @@ fn masters_are_awaited() {
         [(
             "m:5050".to_owned(),
             Master {
+                started_ms: None,
                 ready,
                 ..Master::default()
             },

@@ -2,8 +2,9 @@
 
 use std::collections::HashSet;
 
-use outcomes::{Cause, Change, Check, Condition, Observation, Question, Subject};
+use outcomes::{Cause, Check, Condition, Observation, Question, Subject};
 
+use super::daemons::Changed;
 use super::evidence::Evidence;
 use super::finding::Verdict::{self, Failing, NotTested, Preexisting, Undecided, Waiting};
 use super::finding::{Finding, Object};
@@ -13,8 +14,9 @@ pub fn check(
     evidence: &Evidence<'_>,
     now: &Observation<'_>,
     reconnected: &HashSet<String>,
+    changed: &Changed,
 ) -> Vec<Finding> {
-    let compare = |baseline| outcomes::compare(baseline, now, &Change::default()).checks;
+    let compare = |baseline| outcomes::compare(baseline, now).checks;
     let partial = evidence.before.partial_baseline();
     let (checks, caveat) = match &evidence.before.work {
         Some(work) => {
@@ -38,11 +40,27 @@ pub fn check(
             )
         }
     };
+    // Batch after batch, restarts could end all replicas of a service that has no health check.
+    let endangered: HashSet<_> = now
+        .tasks
+        .iter()
+        .filter(|task| changed.agents.contains(&*task.agent_id))
+        .filter(|task| matches!(task.condition(), Condition::Crashed | Condition::Displaced))
+        .filter(|task| {
+            evidence
+                .before
+                .work
+                .as_ref()
+                .is_some_and(|work| work.baseline.was_one_of_several_replicas(task))
+        })
+        .map(|task| (&*task.framework_id, task.service()))
+        .collect();
     let possible_jobs = now.tasks.iter().filter(|task| {
         matches!(
             (task.condition(), task.has_run),
             (Condition::Crashed, true) | (Condition::Displaced, _)
         ) && !task.has_health_check
+            && !endangered.contains(&(&*task.framework_id, task.service()))
     });
     let judge = Judge {
         evidence,

@@ -17,6 +17,6 @@
 - name: Recommend the canary
   ansible.builtin.debug:
     msg: >-
-      WARNING: without a canary, the gate passes an agent that cannot start tasks unless a framework happens to launch some there.
+      WARNING: without a canary, the gate passes a master or an agent that cannot start tasks unless a framework happens to launch some there.
       Set mesos_canary=true, and give the role, user and image of your tasks in mesos_canary_options
   when: not mesos_canary | bool

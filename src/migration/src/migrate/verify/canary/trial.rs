@@ -3,20 +3,29 @@
 use std::collections::BTreeMap;
 
 use cli::mesos::migrate::CanaryOptions;
-use client::model::{Agent, AgentState, Amounts, TaskState};
+use client::model::{Agent, AgentState, TaskState};
 use serde_json::{Value, json};
 
+use super::room::{NEEDS, has_room, is_full};
 use super::{NAME, Results};
 use crate::migrate::verify::finding::Verdict::{Failing, NotTested, Undecided};
 use crate::migrate::verify::finding::{Judgement, Object};
 
-const NEEDS: [(&str, f64); 2] = [("cpus", 0.1), ("mem", 32.0)];
+/// One agent that was broken all along must not count against the masters.
+const MOST_ATTEMPTS: usize = 3;
 /// Seconds for which an agent is refused: one that may have more to offer soon, and any other.
 const BRIEFLY: u32 = 1;
 const FOR_GOOD: u32 = 86400;
 
 /// A call's type and its arguments.
 type Call = (&'static str, Value);
+
+/// Where a task must finish.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Goal {
+    EachAgent,
+    AnyAgent,
+}
 
 enum Stage {
     AwaitsOffer,
@@ -28,15 +37,9 @@ enum Stage {
 
 pub struct Trial<'a> {
     options: &'a CanaryOptions,
+    goal: Goal,
     /// With their host names, by ID.
     agents: BTreeMap<String, (String, Stage)>,
-}
-
-fn is_full(agent: &Agent) -> bool {
-    NEEDS.iter().any(|(name, needed)| {
-        let of = |amounts: &Amounts| amounts.0.get(*name).and_then(Value::as_f64).unwrap_or(0.0);
-        ((of(&agent.resources) - of(&agent.used_resources)) * 1000.0).round() < needed * 1000.0
-    })
 }
 
 fn text(value: &Value) -> &str {
@@ -68,33 +71,44 @@ fn task(options: &CanaryOptions, offer: &Value) -> Option<Value> {
 }
 
 impl<'a> Trial<'a> {
-    pub fn new(options: &'a CanaryOptions, agents: &[Agent]) -> Self {
+    pub fn new(options: &'a CanaryOptions, goal: Goal, agents: &[Agent]) -> Self {
         let agents = agents.iter().map(|agent| {
-            let stage = match &agent.state {
-                AgentState::Active if is_full(agent) => {
-                    Stage::Judged(NotTested.because("The agent is full"))
-                }
-                AgentState::Active => Stage::AwaitsOffer,
-                state if state.is_away() => {
-                    Stage::Judged(Undecided.because(format!("The agent is {state}")))
-                }
-                state => Stage::Judged(NotTested.because(format!("The agent is {state}"))),
-            };
+            let stage = obstacle(options, agent).map_or(Stage::AwaitsOffer, Stage::Judged);
             (agent.id.clone(), (agent.hostname.clone(), stage))
         });
         Self {
             options,
+            goal,
             agents: agents.collect(),
         }
     }
 
+    fn count(&self, is_wanted: impl Fn(&Stage) -> bool) -> usize {
+        self.agents
+            .values()
+            .filter(|(_, stage)| is_wanted(stage))
+            .count()
+    }
+
+    /// How many more tasks may be launched.
+    fn allowance(&self) -> usize {
+        match self.goal {
+            Goal::EachAgent => usize::MAX,
+            Goal::AnyAgent => {
+                let successes =
+                    self.count(|stage| matches!(stage, Stage::Launched(_) | Stage::Finished));
+                let failures = self.count(|stage| {
+                    matches!(stage, Stage::Judged(Judgement(Undecided | Failing, _)))
+                });
+                usize::from(successes == 0 && failures < MOST_ATTEMPTS)
+            }
+        }
+    }
+
     pub fn is_over(&self) -> bool {
-        (self.agents.values()).all(|(_, stage)| {
-            matches!(
-                stage,
-                Stage::NotOffered | Stage::Finished | Stage::Judged(_)
-            )
-        })
+        let launched = self.count(|stage| matches!(stage, Stage::Launched(_)));
+        let waiting = self.count(|stage| matches!(stage, Stage::AwaitsOffer));
+        launched == 0 && (waiting == 0 || self.allowance() == 0)
     }
 
     pub fn handle(&mut self, event: &Value) -> Vec<Call> {
@@ -109,10 +123,13 @@ impl<'a> Trial<'a> {
 
     fn answer(&mut self, offers: &[Value]) -> Vec<Call> {
         let (mut declined, mut accepts) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+        let allowance = self.allowance();
         for offer in offers {
             let agent = self.agents.get_mut(text(&offer["agent_id"]["value"]));
             let seconds = match (agent, task(self.options, offer)) {
-                (Some((_, stage @ Stage::AwaitsOffer)), Some(task)) => {
+                (Some((_, stage @ Stage::AwaitsOffer)), Some(task))
+                    if accepts.len() < allowance =>
+                {
                     *stage = Stage::Launched(TaskState::Staging);
                     let launch = json!({ "type": "LAUNCH", "launch": { "task_infos": [task] } });
                     accepts.push((
@@ -178,14 +195,27 @@ impl<'a> Trial<'a> {
     /// `agents` is the leader's list after the trial.
     pub fn results(self, agents: &[Agent]) -> Results {
         let mut results = Results::default();
+        let agents: BTreeMap<_, _> = agents.iter().map(|agent| (&agent.id, agent)).collect();
+        let has_launched = self.count(|stage| {
+            matches!(
+                stage,
+                Stage::Launched(_) | Stage::Judged(Judgement(Undecided | Failing, _))
+            )
+        }) > 0;
         for (id, (hostname, stage)) in self.agents {
             let judgement = match stage {
                 Stage::Finished => {
                     results.passed.insert(id);
                     continue;
                 }
+                // The launch elsewhere explains more.
+                Stage::AwaitsOffer | Stage::NotOffered
+                    if self.goal == Goal::AnyAgent && has_launched =>
+                {
+                    continue;
+                }
                 Stage::AwaitsOffer | Stage::NotOffered => {
-                    not_offered(self.options, agents.iter().find(|agent| agent.id == id))
+                    not_offered(self.options, agents.get(&id).copied())
                 }
                 Stage::Launched(state) => {
                     Undecided.because(format!("The task is still {state} after --canary-timeout"))
@@ -196,24 +226,62 @@ impl<'a> Trial<'a> {
                 .findings
                 .push(judgement.about(Object::Canary, NAME).on(&id, &hostname));
         }
-        results
+        match self.goal {
+            Goal::EachAgent => results,
+            Goal::AnyAgent => about_masters(self.options, results),
+        }
     }
 }
 
-fn not_offered(options: &CanaryOptions, agent: Option<&Agent>) -> Judgement {
-    let is_taken = |agent: &Agent| {
-        is_full(agent)
-            || !agent.reserved_resources_full.is_empty()
-            || !agent.offered_resources.nonzero().0.is_empty()
-    };
-    let text = format!("Too little was offered to role '{}'", options.canary_role);
-    if agent.is_some_and(is_taken) {
-        NotTested.because(format!(
-            "{text}: resources are used, reserved or offered to others"
-        ))
-    } else {
-        Undecided.because(format!(
-            "{text} although the agent has room; check quotas and --whitelist"
-        ))
+/// One launch proves the masters. Without one, the gravest finding stands for all agents.
+fn about_masters(options: &CanaryOptions, mut results: Results) -> Results {
+    let findings = std::mem::take(&mut results.findings);
+    if results.passed.is_empty() {
+        let gravest = findings.into_iter().max_by_key(|finding| finding.verdict);
+        let mut finding = gravest
+            .filter(|finding| finding.verdict > NotTested)
+            .unwrap_or_else(|| {
+                let text = format!(
+                    "No active agent has room for role '{}'",
+                    options.canary_role
+                );
+                NotTested.because(text).about(Object::Canary, NAME)
+            });
+        finding
+            .evidence
+            .insert_str(0, "No launch has proven the masters. ");
+        results.findings.push(finding);
     }
+    results
+}
+
+/// Why the canary cannot run on an agent, if the leader's list shows that.
+fn obstacle(options: &CanaryOptions, agent: &Agent) -> Option<Judgement> {
+    let role = &options.canary_role;
+    Some(match &agent.state {
+        AgentState::Active if has_room(agent, role) => return None,
+        AgentState::Active if is_full(agent) => NotTested.because("The agent is full"),
+        AgentState::Active => NotTested.because(format!(
+            "Too little can be offered to role '{role}': the free resources are reserved. Choose another --canary-role"
+        )),
+        state if state.is_away() => Undecided.because(format!("The agent is {state}")),
+        state => NotTested.because(format!("The agent is {state}")),
+    })
+}
+
+fn not_offered(options: &CanaryOptions, agent: Option<&Agent>) -> Judgement {
+    let Some(agent) = agent else {
+        return Undecided.because("The agent is no longer registered");
+    };
+    let remedy = if agent.offered_resources.nonzero().0.is_empty() {
+        "check quotas and --whitelist"
+    } else {
+        "another framework holds its offer. Raise --canary-offer-wait, or set --offer_timeout on the masters"
+    };
+    obstacle(options, agent).unwrap_or_else(|| {
+        Undecided.because(format!(
+            "Too little was offered to role '{}' although the agent has room; {remedy}",
+            options.canary_role
+        ))
+    })
 }

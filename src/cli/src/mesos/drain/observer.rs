@@ -1,0 +1,131 @@
+//! Reads the cluster for `--wait-healthy`, and adds what the leader does not show.
+
+use std::collections::{HashMap, HashSet};
+
+use client::Observed;
+use outcomes::Question;
+use outcomes::drain::{AgentIds, Reading};
+use tokio::time::Instant;
+
+use super::probes::{mark_silent_agents, server};
+use super::rolling::has_begun;
+use crate::mesos::Failure;
+use crate::mesos::cluster::{Cluster, Snapshot};
+use crate::mesos::model::{Agent, AgentState, Task, TaskState, name_or};
+use crate::mesos::output::note;
+
+pub struct Observer {
+    /// The agents that are about to be drained.
+    pub next: AgentIds,
+    start: Instant,
+    /// The agents that were active at the start, and are not selected.
+    spare: AgentIds,
+    /// The agents that were unreachable or gone at the start. A drain may have come before that.
+    removed: AgentIds,
+    /// The agents that have been asked for their tasks.
+    asked: AgentIds,
+    /// The ended tasks of drained agents, which a busy or a new leader forgets.
+    ended: HashMap<[String; 3], Task>,
+}
+
+fn key(task: &Task) -> [String; 3] {
+    [&task.framework_id, &task.slave_id, &task.id].map(String::clone)
+}
+
+fn ids_where(state: &Snapshot, is_wanted: impl Fn(&Agent) -> bool) -> AgentIds {
+    let wanted = state.agents.iter().filter(|agent| is_wanted(agent));
+    wanted.map(|agent| agent.id.clone()).collect()
+}
+
+impl Observer {
+    pub fn new(snapshot: &Snapshot, selected: &AgentIds) -> Self {
+        Self {
+            next: AgentIds::new(),
+            start: Instant::now(),
+            spare: ids_where(snapshot, |agent| {
+                agent.state == AgentState::Active && !selected.contains(&agent.id)
+            }),
+            removed: ids_where(snapshot, |agent| {
+                matches!(agent.state, AgentState::Gone | AgentState::Unreachable)
+            }),
+            asked: AgentIds::new(),
+            ended: HashMap::new(),
+        }
+    }
+
+    pub async fn observe(&mut self, cluster: &Cluster) -> Result<Observed, Failure> {
+        let mut observed = cluster.master.observe().await?;
+        for agent in &observed.state.agents {
+            self.removed.remove(&agent.id);
+        }
+        self.add_forgotten(cluster, &mut observed.state).await;
+        mark_silent_agents(cluster, &mut observed, &self.next).await;
+        Ok(observed)
+    }
+
+    pub fn reading<'a>(&self, observed: &'a Observed) -> Reading<'a> {
+        let mut now = observed.observation();
+        for (task, listed) in now.tasks.iter_mut().zip(&observed.state.tasks) {
+            // A scheduler may launch the replacement as soon as the old replica begins to stop.
+            let killing = listed
+                .statuses
+                .iter()
+                .find(|status| status.state == TaskState::Killing);
+            if let Some(time) = killing.and_then(|status| status.timestamp.as_f64()) {
+                task.updated = time;
+            }
+        }
+        Reading {
+            now,
+            elapsed: self.start.elapsed().as_secs_f64(),
+            draining: &ids_where(&observed.state, has_begun) | &self.removed,
+            claimed: ids_where(&observed.state, |agent| {
+                agent.deactivated && self.spare.contains(&agent.id)
+            }),
+        }
+    }
+
+    /// A new leader may not know the tasks that ended before its election. Their agents do.
+    async fn add_forgotten(&mut self, cluster: &Cluster, state: &mut Snapshot) {
+        let mut reported = Vec::new();
+        for agent in state.agents.iter().filter(|agent| has_begun(agent)) {
+            let has_reregistered = agent.session[1] != 0;
+            if !self.asked.insert(agent.id.clone()) || !has_reregistered {
+                continue;
+            }
+            match server(cluster, agent).explained_tasks().await {
+                Ok(tasks) => reported.extend(tasks),
+                Err(failure) => note(&format!(
+                    "Warning: replicas that {} lost before a change of leader may be overlooked. {failure}",
+                    name_or(&agent.hostname, &agent.id)
+                )),
+            }
+        }
+        for task in reported.iter().chain(&state.tasks) {
+            if task.state.has_ended() && self.asked.contains(&task.slave_id) {
+                self.ended.insert(key(task), task.clone());
+            }
+        }
+        let listed: HashSet<_> = state.tasks.iter().map(key).collect();
+        let forgotten = self.ended.iter().filter(|(key, _)| !listed.contains(*key));
+        state.tasks.extend(forgotten.map(|(_, task)| task.clone()));
+    }
+}
+
+/// Why tasks may be missing from a reading.
+pub fn gaps(observed: &Observed, reading: &Reading<'_>) -> Vec<String> {
+    let agents = observed.state.agents.iter();
+    let awaited = agents
+        .filter(|agent| agent.state == AgentState::Recovering)
+        .map(|agent| {
+            format!(
+                "agent {}: it has not reregistered with the leader",
+                agent.hostname
+            )
+        });
+    let assessment = outcomes::assess(&reading.now);
+    let hidden = assessment
+        .blocking()
+        .filter(|check| check.question == Question::Visibility);
+    awaited.chain(hidden.map(ToString::to_string)).collect()
+}

@@ -1,0 +1,220 @@
+//! `mesos service`: tasks grouped as doctor, drains and the web UI group them.
+
+use outcomes::Observation;
+use serde::Serialize;
+
+use super::cluster::{Cluster, Snapshot};
+use super::model::{Task, name_and_id, name_or};
+use super::names::{self, Named};
+use super::options::Options;
+use super::output::{self, Format, note};
+use super::plan::BRIEF;
+use super::table::Table;
+use super::{Failure, Kind, task};
+
+#[derive(clap::Subcommand)]
+pub enum Command {
+    /// List the services that have a replica or a problem
+    #[command(after_help = "Example: mesos service list --framework marathon")]
+    List {
+        /// Include services whose tasks have all ended
+        #[arg(short, long)]
+        all: bool,
+        /// Only those of this framework
+        #[arg(long)]
+        framework: Option<String>,
+    },
+    /// Show a service with its problems and tasks
+    #[command(after_help = "Example: mesos service show web")]
+    Show {
+        /// Name, NAME@FRAMEWORK_ID, or a unique prefix of either
+        service: String,
+        /// Look only in this framework
+        #[arg(long)]
+        framework: Option<String>,
+    },
+}
+
+#[derive(Serialize)]
+struct Service {
+    /// `NAME@FRAMEWORK_ID`, because a name is unique only within its framework.
+    id: String,
+    state: &'static str,
+    #[serde(flatten)]
+    summary: outcomes::Service,
+}
+
+impl From<outcomes::Service> for Service {
+    fn from(summary: outcomes::Service) -> Self {
+        let state = match (summary.problems.is_empty(), summary.replicas) {
+            (true, 0) => "completed",
+            (true, replicas) if summary.healthy < replicas => "starting",
+            (true, _) => "healthy",
+            (false, 0) => "down",
+            (false, _) => "unhealthy",
+        };
+        Self {
+            id: format!("{}@{}", summary.name, summary.framework_id),
+            state,
+            summary,
+        }
+    }
+}
+
+impl Named for Service {
+    const NOUN: &str = "service";
+    fn id(&self) -> &str {
+        &self.id
+    }
+    fn name(&self) -> &str {
+        &self.summary.name
+    }
+    fn is_current(&self) -> bool {
+        self.summary.replicas > 0 || !self.summary.problems.is_empty()
+    }
+    fn detail(&self) -> String {
+        format!("{}  {}", self.summary.framework_name, self.state)
+    }
+}
+
+impl Service {
+    fn kind(&self) -> &'static str {
+        if self.summary.presumed_job {
+            "job"
+        } else {
+            "service"
+        }
+    }
+
+    fn named_by(&self) -> &'static str {
+        if self.summary.labeled {
+            "label"
+        } else {
+            "task names"
+        }
+    }
+}
+
+impl Command {
+    pub async fn run(self, options: &Options) -> Result<(), Failure> {
+        let cluster = &Cluster::find(options).await?;
+        match self {
+            Self::List { all, framework } => {
+                let mut services = read(cluster, framework.as_deref()).await?;
+                services.retain(|service| all || service.is_current());
+                cluster.format.list(&services, &table(&services))
+            }
+            Self::Show { service, framework } => {
+                show(cluster, &service, framework.as_deref()).await
+            }
+        }
+    }
+}
+
+/// Only the v1 API says why a task ended, and it may need credentials that the other endpoints do not.
+async fn state(cluster: &Cluster) -> Result<Snapshot, Failure> {
+    match cluster.master.cluster_state().await {
+        Err(failure) if failure.kind == Kind::Denied => {
+            let snapshot = cluster.snapshot().await?;
+            note(&format!(
+                "Warning: replicas that a drain has stopped are not reported as missing. {failure}"
+            ));
+            Ok(snapshot)
+        }
+        state => state,
+    }
+}
+
+async fn read(cluster: &Cluster, framework: Option<&str>) -> Result<Vec<Service>, Failure> {
+    let time = cluster.master.leader_time().await?;
+    let state = state(cluster).await?;
+    let mut services = outcomes::services(&Observation {
+        time,
+        ..state.observation()
+    });
+    if let Some(typed) = framework {
+        let framework = names::find(&state.frameworks, typed)?;
+        services.retain(|service| service.framework_id == framework.id);
+    }
+    services.sort_by(|a, b| (&a.name, &a.framework_name).cmp(&(&b.name, &b.framework_name)));
+    Ok(services.into_iter().map(Service::from).collect())
+}
+
+fn table(services: &[Service]) -> Table {
+    let mut table = Table::new(
+        &[
+            "Name",
+            "Framework",
+            "State",
+            "Healthy",
+            "Agents",
+            "Failures",
+        ],
+        &["Kind", "Named by", "Framework ID", "Problems"],
+    );
+    for service in services {
+        let summary = &service.summary;
+        table.row(&[
+            &summary.name,
+            &name_or(&summary.framework_name, &summary.framework_id),
+            &service.state,
+            &format!("{}/{}", summary.healthy, summary.replicas),
+            &summary.agents,
+            &summary.recent_failures,
+            &service.kind(),
+            &service.named_by(),
+            &summary.framework_id,
+            &summary.problems.join("; "),
+        ]);
+    }
+    table
+}
+
+async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result<(), Failure> {
+    #[derive(Serialize)]
+    struct Shown<'a> {
+        #[serde(flatten)]
+        service: &'a Service,
+        tasks: Vec<&'a Task>,
+        ended_tasks: Vec<&'a Task>,
+    }
+    let services = read(cluster, framework).await?;
+    let service = names::find(&services, typed)?;
+    let summary = &service.summary;
+    let snapshot = cluster.snapshot().await?;
+    let (tasks, mut ended_tasks): (Vec<_>, Vec<_>) = snapshot
+        .tasks
+        .iter()
+        .filter(|task| task.framework_id == summary.framework_id && task.service == summary.name)
+        .partition(|task| task.is_current());
+    ended_tasks.reverse();
+    if cluster.format == Format::Json {
+        return output::json(&Shown {
+            service,
+            tasks,
+            ended_tasks,
+        });
+    }
+    output::fields(&[
+        ("Name", &summary.name),
+        ("Named by", &service.named_by()),
+        (
+            "Framework",
+            &name_and_id(&summary.framework_name, &summary.framework_id),
+        ),
+        ("Kind", &service.kind()),
+        ("State", &service.state),
+        (
+            "Healthy",
+            &format!("{} of {}", summary.healthy, summary.replicas),
+        ),
+        ("Agents", &summary.agents),
+        (
+            "Failures",
+            &format!("{} in the last 10 minutes", summary.recent_failures),
+        ),
+        ("Problems", &summary.problems.join("; ")),
+    ])?;
+    task::table(tasks).section("Tasks", BRIEF, cluster.format)?;
+    task::table(ended_tasks).section("Ended tasks", BRIEF, cluster.format)
+}

@@ -1,0 +1,166 @@
+//! Whether the restarted daemons are as fit as before: their resources, and doctor's findings about them.
+
+use std::collections::BTreeSet;
+
+use client::model::Agent;
+
+use super::evidence::Evidence;
+use super::finding::Verdict::{self, Listed, Undecided, Waiting};
+use super::finding::{Finding, Object};
+use crate::migrate::snapshot::capacity;
+use crate::migrate::snapshot::diagnosis::{Affected, Diagnosis};
+use crate::migrate::snapshot::model::{AgentState, Snapshot};
+
+/// What has changed since the snapshot.
+#[derive(Debug, Default)]
+pub struct Changed {
+    /// The IDs of the agents that have restarted or joined.
+    pub agents: BTreeSet<String>,
+    /// A master has restarted, or another one leads.
+    pub masters: bool,
+}
+
+pub fn resources(before: &Snapshot, agents: &[Agent]) -> Vec<Finding> {
+    let registered = agents.iter().filter(|agent| !agent.pid.is_empty());
+    registered
+        .filter_map(|agent| shrinkage(before, agent))
+        .collect()
+}
+
+fn shrinkage(before: &Snapshot, agent: &Agent) -> Option<Finding> {
+    let current = capacity::of(&agent.total_resources);
+    let mut losses = Vec::new();
+    for (name, &earlier) in before.work.as_ref()?.capacities.get(&agent.id)? {
+        let now = current.get(name).copied().unwrap_or(0);
+        if now < earlier {
+            losses.push(format!(
+                "{name} fell from {} to {}",
+                earlier as f64 / 1000.0,
+                now as f64 / 1000.0
+            ));
+        }
+    }
+    if losses.is_empty() {
+        return None;
+    }
+    let text = format!(
+        "It has fewer resources: {}. Restore its --resources, or take a new snapshot if that is intended",
+        losses.join(", ")
+    );
+    Some(
+        Undecided
+            .because(text)
+            .about(Object::Agent, &agent.id)
+            .on(&agent.id, &agent.hostname),
+    )
+}
+
+pub fn findings(
+    evidence: &Evidence<'_>,
+    changed: &Changed,
+    diagnoses: &[Diagnosis],
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for diagnosis in diagnoses {
+        let known = findings.len();
+        for object in &diagnosis.objects {
+            let Some(verdict) = verdict(evidence.before, changed, diagnosis, object) else {
+                continue;
+            };
+            let detail = if object.evidence.is_empty() {
+                &diagnosis.summary
+            } else {
+                &object.evidence
+            };
+            let text = format!(
+                "{}. 'mesos doctor' has the remedy",
+                detail.trim_end_matches('.')
+            );
+            let finding = verdict.because(text).about(Object::Finding, &diagnosis.id);
+            findings.push(match evidence.now.agents.get(&object.id) {
+                Some(agent) => finding.on(&object.id, &agent.hostname),
+                None => finding,
+            });
+        }
+        if findings.len() == known {
+            findings.push(
+                Listed
+                    .because(&diagnosis.summary)
+                    .about(Object::Finding, &diagnosis.id),
+            );
+        }
+    }
+    findings
+}
+
+/// `None` if it does not count against the change.
+fn verdict(
+    before: &Snapshot,
+    changed: &Changed,
+    diagnosis: &Diagnosis,
+    object: &Affected,
+) -> Option<Verdict> {
+    let work = before.work.as_ref();
+    let is_old = work.is_some_and(|work| work.threats.contains(&diagnosis.key(object)));
+    if is_old || !diagnosis.threatens_work() {
+        return None;
+    }
+    match (diagnosis.id.as_str(), object.kind.as_str()) {
+        // It expires by itself, so waiting would only hide it.
+        ("frameworks_removed", _) => {
+            let was_lasting = work?.lasting.contains(&object.id);
+            (was_lasting && before.frameworks.get(&object.id)?.connected).then_some(Undecided)
+        }
+        // The new masters' whitelist lacks an agent that was in use.
+        ("agents_unused", _) => {
+            let was_active = before.agents.get(&object.id)?.state == AgentState::Active;
+            let had_tasks = || {
+                before
+                    .tasks
+                    .iter()
+                    .any(|task| task.key.agent_id == object.id)
+            };
+            (changed.masters && was_active && had_tasks()).then_some(Waiting)
+        }
+        (_, "agent") => changed.agents.contains(&object.id).then_some(Waiting),
+        _ => changed.masters.then_some(Waiting),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::migrate::snapshot::model::Work;
+
+    #[test]
+    fn only_a_new_threat_on_a_changed_daemon_counts() {
+        let work = Work {
+            threats: ["plugins_down/S1".to_owned()].into(),
+            ..Work::default()
+        };
+        let before = Snapshot {
+            work: Some(work),
+            ..Snapshot::default()
+        };
+        let changed = Changed {
+            agents: ["S1".to_owned()].into(),
+            masters: false,
+        };
+        for (id, severity, kind, object, expected) in [
+            ("volumes_hidden", "warning", "agent", "S1", Some(Waiting)),
+            ("volumes_hidden", "warning", "agent", "S2", None),
+            ("plugins_down", "warning", "agent", "S1", None),
+            ("plugins_down", "warning", "master", "m:5050", None),
+            ("version_skew", "warning", "agent", "S1", None),
+            ("disk_filling", "warning", "agent", "S1", None),
+            ("disk_filling", "critical", "agent", "S1", Some(Waiting)),
+        ] {
+            let listed = json!({ "id": id, "severity": severity, "objects": [{ "kind": kind, "id": object }] });
+            let diagnosis: Diagnosis = serde_json::from_value(listed).unwrap();
+            let found = verdict(&before, &changed, &diagnosis, &diagnosis.objects[0]);
+            assert_eq!(found, expected, "{diagnosis:?}");
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! Each set of tasks that may be the replicas of one service. A task is usually in several.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use super::{AgentIds, MEMORY_SECONDS, task_key};
+use crate::index::Index;
+use crate::{Condition, Observation, Task, service};
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct GroupKey {
+    pub(super) name: String,
+    /// `None` for the tasks of all frameworks.
+    pub(super) framework_id: Option<String>,
+}
+
+#[derive(Default)]
+pub(super) struct Group<'a> {
+    /// Including those that have ended.
+    pub(super) tasks: Vec<&'a Task<'a>>,
+    /// It is the service that the other tools show.
+    pub(super) is_listed: bool,
+    /// It has several replicas, or has lost all but one. A group of all frameworks needs them in several frameworks.
+    pub(super) is_replicated: bool,
+}
+
+impl GroupKey {
+    pub(super) fn in_all_frameworks(&self) -> Self {
+        Self {
+            name: self.name.clone(),
+            framework_id: None,
+        }
+    }
+
+    pub(super) fn describe(&self, index: &Index<'_>) -> String {
+        match &self.framework_id {
+            Some(id) => index.subject(id, &self.name).to_string(),
+            None => format!("service {} of several frameworks", self.name),
+        }
+    }
+
+    pub(super) fn has_ended(&self, index: &Index<'_>) -> bool {
+        self.framework_id
+            .as_ref()
+            .is_some_and(|id| index.is_completed(id))
+    }
+}
+
+impl<'a> Group<'a> {
+    pub(super) fn live(&self) -> impl Iterator<Item = &'a Task<'a>> {
+        self.tasks.iter().copied().filter(|task| task.is_live())
+    }
+
+    /// The longest run of a task that has finished like a job, if there is one.
+    pub(super) fn longest_job_seconds(&self, now: f64) -> Option<f64> {
+        self.tasks
+            .iter()
+            .filter(|task| task.condition() == Condition::Finished && task.may_be_job())
+            .filter(|task| now - task.updated < MEMORY_SECONDS)
+            .map(|task| task.duration())
+            .reduce(f64::max)
+    }
+
+    /// The live tasks, and those that were lost while one of them ran.
+    fn replicas(&self, now: f64) -> Vec<&'a Task<'a>> {
+        let oldest_start = self
+            .live()
+            .filter(|task| task.ran())
+            .map(|task| task.started)
+            .fold(f64::INFINITY, f64::min);
+        let horizon = oldest_start.max(now - MEMORY_SECONDS);
+        let lost = self.tasks.iter().copied().filter(|task| {
+            !task.is_live() && task.condition() != Condition::Stopped && task.updated > horizon
+        });
+        self.live().chain(lost).collect()
+    }
+}
+
+fn possible_names(task: &Task<'_>) -> Vec<String> {
+    match &task.service_label {
+        Some(label) => vec![label.to_string()],
+        None => service::possible_names(&task.name, &task.id),
+    }
+}
+
+/// Whether `--ignore NAME` means this task.
+pub fn is_named(task: &Task<'_>, framework_name: &str, name: &str) -> bool {
+    name == framework_name
+        || name == task.framework_id
+        || possible_names(task).iter().any(|possible| possible == name)
+}
+
+pub(super) fn of<'a>(index: &Index<'a>, ignored: &[String]) -> BTreeMap<GroupKey, Group<'a>> {
+    let mut groups = BTreeMap::<GroupKey, Group<'a>>::new();
+    for ((framework_id, listed_name), tasks) in &index.services {
+        let framework_name = index.framework_name(framework_id);
+        // Two frameworks that each count their tasks both have a `task-0`, by coincidence.
+        let has_one_name = tasks.iter().all(|task| task.name == tasks[0].name);
+        for &task in tasks {
+            if ignored
+                .iter()
+                .any(|name| is_named(task, framework_name, name))
+            {
+                continue;
+            }
+            for name in possible_names(task) {
+                let is_listed = name == *listed_name;
+                let mut key = GroupKey {
+                    name,
+                    framework_id: None,
+                };
+                if is_listed || has_one_name {
+                    groups.entry(key.clone()).or_default().tasks.push(task);
+                }
+                key.framework_id = Some(framework_id.to_string());
+                let group = groups.entry(key).or_default();
+                group.is_listed |= is_listed;
+                group.tasks.push(task);
+            }
+        }
+    }
+    for (key, group) in &mut groups {
+        let replicas = group.replicas(index.now.time);
+        group.is_replicated = match key.framework_id {
+            Some(_) => replicas.len() > 1,
+            None => replicas
+                .iter()
+                .any(|task| task.framework_id != replicas[0].framework_id),
+        };
+    }
+    groups
+}
+
+/// A service that has all its replicas on agents that are drained together.
+#[derive(Debug)]
+pub struct Outage {
+    pub service: String,
+    pub replicas: usize,
+    pub is_on_one_agent: bool,
+}
+
+/// The outages that a drain of each batch would cause, the largest first.
+pub fn outages(now: &Observation<'_>, batches: &[AgentIds]) -> Vec<Outage> {
+    let mut batch_of_agent = HashMap::new();
+    for (number, batch) in batches.iter().enumerate() {
+        batch_of_agent.extend(batch.iter().map(|id| (id.as_str(), number)));
+    }
+    let batch_of = |task: &Task<'_>| batch_of_agent.get(&*task.agent_id).copied();
+    let index = Index::new(now);
+    let mut groups = Vec::from_iter(of(&index, &[]));
+    groups.retain(|(_, group)| group.is_listed || group.is_replicated);
+    // Several runs of one scheduler, with one task each, are judged together.
+    let mut namesakes = HashMap::<_, usize>::new();
+    let namesake_key = |task: &Task<'_>| {
+        (
+            index.framework_name(&task.framework_id).to_owned(),
+            task.service(),
+        )
+    };
+    for task in now.tasks.iter().filter(|task| task.is_live()) {
+        *namesakes.entry(namesake_key(task)).or_default() += 1;
+    }
+    groups.retain(|(_, group)| {
+        group.is_replicated || group.live().all(|task| namesakes[&namesake_key(task)] == 1)
+    });
+    // Of groups with the same replicas, the listed one is reported.
+    groups.sort_by_key(|(_, group)| !group.is_listed);
+    let mut reported = HashSet::new();
+    let mut outages = Vec::new();
+    for (key, group) in groups {
+        let mut replicas: Vec<_> = group.live().filter(|task| index.is_healthy(task)).collect();
+        if replicas.is_empty() {
+            replicas.extend(group.live());
+        }
+        let Some(batch) = replicas.first().and_then(|task| batch_of(task)) else {
+            continue;
+        };
+        if replicas.iter().all(|task| batch_of(task) == Some(batch))
+            && reported.insert(Vec::from_iter(replicas.iter().copied().map(task_key)))
+        {
+            outages.push(Outage {
+                service: key.describe(&index),
+                replicas: replicas.len(),
+                is_on_one_agent: replicas
+                    .iter()
+                    .all(|task| task.agent_id == replicas[0].agent_id),
+            });
+        }
+    }
+    outages.sort_by_key(|outage| std::cmp::Reverse(outage.replicas));
+    outages
+}
