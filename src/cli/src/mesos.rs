@@ -45,6 +45,7 @@ mod reservation;
 mod role;
 mod run;
 mod sandbox;
+mod service;
 mod session;
 pub mod settings;
 mod settings_file;

@@ -144,7 +144,7 @@ pub fn add_names(tasks: &mut [Task], agents: &[Agent], frameworks: &[Framework])
         .map(|framework| (framework.id(), framework.name()))
         .collect();
     for task in tasks {
-        task.service = outcomes::service::of(&task.name, &task.id);
+        task.service = task.service_name();
         task.hostname = hostnames
             .get(&*task.slave_id)
             .copied()

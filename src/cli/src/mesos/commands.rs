@@ -39,6 +39,9 @@ pub enum Command {
     /// Tasks: their history, logs, files and containers
     #[command(subcommand, after_help = "Example: mesos task show web-1")]
     Task(task::Command),
+    /// Services: the replicas of each, and their health
+    #[command(subcommand, after_help = "Example: mesos service show web")]
+    Service(super::service::Command),
     /// Inspect, drain and remove agents; with only flags, start one
     #[command(subcommand, after_help = "Example: mesos agent drain node7 --plan")]
     Agent(agent::Command),
@@ -190,6 +193,7 @@ impl Command {
             Self::Doctor(doctor) => return doctor.run(options).await,
             Self::Explain(command) => command.run(options).await,
             Self::Agent(command) => command.run(options).await,
+            Self::Service(command) => command.run(options).await,
             Self::Framework(command) => command.run(options).await,
             Self::Master(command) => command.run(options).await,
             Self::Role { command } => {

@@ -1,6 +1,7 @@
 //! One line of a finding, and the object that it is about.
 
 use master_core::state::{Agent, Framework, Task};
+use proto::numbers::mesos::{label, labels};
 use serde::Serialize;
 
 use crate::views::viewer::Viewer;
@@ -59,7 +60,11 @@ impl Object {
 
     pub(super) fn task(framework: &Framework, task: &Task) -> Self {
         Self {
-            service: Some(outcomes::service::of(task_name(task), task.id.as_str())),
+            service: Some(outcomes::service::of(
+                service_label(task),
+                task_name(task),
+                task.id.as_str(),
+            )),
             framework_name: Some(format!(
                 "{:.100} {:.100}",
                 framework.info.user, framework.info.name
@@ -114,6 +119,18 @@ pub(super) fn task_name(task: &Task) -> &str {
     task.fields()
         .string(proto::numbers::mesos::task::NAME)
         .unwrap_or_default()
+}
+
+pub(super) fn service_label(task: &Task) -> Option<&str> {
+    let list = task.fields().message(proto::numbers::mesos::task::LABELS)?;
+    list.messages(labels::LABELS).find_map(|mut fields| {
+        if fields.string(label::KEY)? != outcomes::service::LABEL {
+            return None;
+        }
+        fields
+            .string(label::VALUE)
+            .filter(|value| !value.is_empty())
+    })
 }
 
 #[derive(Clone, Serialize)]

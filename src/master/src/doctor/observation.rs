@@ -9,7 +9,7 @@ use outcomes::{Condition, Observation, WINDOW_SECONDS};
 use proto::mesos::TaskState;
 use proto::numbers::mesos::{task, task_status as status};
 
-use super::evidence::task_name;
+use super::evidence::{service_label, task_name};
 use super::scene::Scene;
 use super::{blocked, schedulers};
 
@@ -40,6 +40,7 @@ fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
     let mut observed = outcomes::Task {
         id: task.id.as_str().into(),
         name: task_name(task).into(),
+        service_label: service_label(task).map(Into::into),
         framework_id: task.framework_id.as_str().into(),
         agent_id: task.agent_id.as_str().into(),
         state: task.state,
@@ -80,6 +81,10 @@ fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
     observed
 }
 
+fn service_fingerprint(task: &Task) -> u64 {
+    fingerprint(service_label(task).unwrap_or_else(|| task_name(task)))
+}
+
 /// Leaves out the services whose tasks have all been healthy for long. They are most of a large cluster, and cannot fail a check.
 fn notable_tasks<'a>(scene: &Scene<'a>) -> Vec<outcomes::Task<'a>> {
     let all = || all_frameworks(scene.visible).flat_map(tasks_of);
@@ -87,13 +92,13 @@ fn notable_tasks<'a>(scene: &Scene<'a>) -> Vec<outcomes::Task<'a>> {
         task.state != TaskState::TaskRunning
             || observe_task(task, false).condition() != Condition::Healthy
     });
-    let eventful: HashSet<_> = eventful.map(|task| fingerprint(task_name(task))).collect();
+    let eventful: HashSet<_> = eventful.map(service_fingerprint).collect();
     if eventful.is_empty() {
         return Vec::new();
     }
     let notable = all().filter(|task| {
         scene.time() - task.first_status_time < WINDOW_SECONDS
-            || eventful.contains(&fingerprint(task_name(task)))
+            || eventful.contains(&service_fingerprint(task))
     });
     notable
         .map(|task| observe_task(task, scene.reader.shows_messages))
