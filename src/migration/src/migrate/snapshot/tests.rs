@@ -30,7 +30,7 @@ fn snapshot() -> Snapshot {
         time: 1_798_596_710.123_456,
         ..client::Observed::default()
     };
-    snapshot.work = Some(Work::of(&observed, &snapshot));
+    snapshot.work = Some(Work::of(&observed, &snapshot, &[]));
     snapshot
 }
 
