@@ -7,6 +7,8 @@ use std::collections::VecDeque;
 
 use bytes::{Buf, BytesMut};
 
+use crate::link::Greeting;
+
 /// The answer to one message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Answer {
@@ -30,6 +32,13 @@ pub(crate) struct Answers {
 }
 
 impl Answers {
+    /// Adds the first answer of a connection.
+    pub(crate) fn push_first(&mut self, answer: &Answer, greeting: Greeting) {
+        let header = format!("\r\n{} {greeting}\r\nContent-", Greeting::HEADER);
+        let text = encode(answer, &crate::date::now()).replacen("\r\nContent-", &header, 1);
+        self.bytes.extend_from_slice(text.as_bytes());
+    }
+
     pub(crate) fn push(&mut self, answer: Answer) {
         match self.runs.back_mut() {
             Some((last, count)) if *last == answer => *count += 1,

@@ -33,6 +33,8 @@ use crate::http::serve::serve;
 use crate::mailbox::Together;
 use crate::message::Message;
 use crate::node::{Behind, Delivery, NodeInner};
+use crate::outbound::PROBE;
+use crate::sessions::Member;
 use crate::spare::{self, Spares};
 use crate::stream::Stream;
 use crate::upid::{Address, Upid};
@@ -114,6 +116,8 @@ struct Connection {
     /// Set from a pause until all that was sent meanwhile has been read.
     behind: Option<(Behind, Position)>,
     has_delivered: bool,
+    /// Set by the first message.
+    member: Option<Member>,
     _listing: Option<crate::accepted::Listing>,
     /// The last sender whose host name was resolved.
     resolved: Option<(String, Upid)>,
@@ -131,7 +135,7 @@ impl Connection {
         let limits = Limits { max_header: node.config.max_header, max_body: node.config.max_body };
         let decoder = Decoder::new(limits);
         let (buffer, answers) = (BytesMut::new(), Answers::default());
-        Connection { node, stream, peer, buffer, decoder, answers, account: Account::new(), behind: None, has_delivered: false, _listing: None, resolved: None }
+        Connection { node, stream, peer, buffer, decoder, answers, account: Account::new(), behind: None, has_delivered: false, member: None, _listing: None, resolved: None }
     }
 
     async fn run(mut self) {
@@ -154,7 +158,12 @@ impl Connection {
     async fn messages(&mut self) -> io::Result<bool> {
         loop {
             match self.read_in_order().await {
-                Ok(0) => return Ok(false),
+                Ok(0) => {
+                    if let Some(member) = self.member.take() {
+                        member.close();
+                    }
+                    return Ok(false);
+                }
                 Ok(_) => match self.decode().await? {
                     Next::Read => {}
                     next => {
@@ -295,12 +304,35 @@ impl Connection {
 
     /// Returns false if one of the messages closes the connection.
     async fn deliver_all(&mut self, messages: Vec<Incoming>) -> io::Result<bool> {
+        let Some(first) = messages.first() else { return Ok(true) };
+        let mut greeting = None;
+        let member = self.member.get_or_insert_with(|| {
+            let requested = if first.name == PROBE { crate::link::Position::parse(&first.body) } else { None };
+            let joined = self.node.sessions.join(requested);
+            greeting = Some(joined.1);
+            joined.0
+        });
+        // A probe does not wait for an old connection that is held back by a full mailbox.
+        let only_probes = messages.iter().all(|message| message.name == PROBE);
+        let mut session = if only_probes { None } else { Some(member.lock().await) };
         let mut together = Together::default();
         for message in messages {
             spare::keep();
             let close = message.close;
-            let answer = self.deliver(message, &mut together).await;
-            self.answers.push(answer);
+            let is_copy = match (&mut session, &mut self.member) {
+                (Some(session), Some(member)) if message.name != PROBE => !session.admit(&mut member.position.number),
+                _ => false,
+            };
+            let answer = if is_copy {
+                drop(self.account.complete());
+                Answer::Accepted
+            } else {
+                self.deliver(message, &mut together).await
+            };
+            match greeting.take() {
+                Some(greeting) => self.answers.push_first(&answer, greeting),
+                None => self.answers.push(answer),
+            }
             if close {
                 together.deliver();
                 return Ok(false);

@@ -68,7 +68,7 @@
 //!
 //! [`Upid`] and [`Message`] are values; [`decode`] cuts bytes into messages without I/O. `inbound` reads
 //! connections (`reading` says on which thread) and hands those that carry HTTP to `http::serve`; `outbound` owns the sockets to other
-//! nodes and the links; [`Node`] is the registry between them. [`http`] is what handlers see. All of them read and write a
+//! nodes and carries out the decisions of [`link`]; [`Node`] is the registry between them. [`http`] is what handlers see. All of them read and write a
 //! [`Stream`], which is plain or encrypted ([`tls`]). A [`Barrier`] waits for the calls that have arrived from one caller.
 //!
 //! # Invariants
@@ -77,7 +77,7 @@
 //!   the [`Budget`] count bytes and hold their connections back, owed answers are counts, queues to peers have a limit.
 //! - An inbound connection is never closed for being idle, and never used to send a message.
 //! - Sending never blocks and never fails visibly: delivery is at most once, except for the messages that
-//!   `outbound/resend.rs` allows to be sent again when a stalled connection is replaced.
+//!   [`link::Resend`] allows to be sent again to a peer that cannot recognize a copy.
 //! - What a program does not name is not linked into it: small programs use [`http::client`] or a
 //!   [`Node`] without `processes`. Everything works on a current-thread runtime.
 
@@ -93,6 +93,7 @@ pub mod decode;
 pub mod descriptors;
 pub mod http;
 mod inbound;
+pub mod link;
 mod mailbox;
 mod message;
 pub mod metrics;
@@ -102,6 +103,7 @@ mod outbound;
 mod pauses;
 pub mod processes;
 mod reading;
+mod sessions;
 mod spare;
 mod stream;
 mod tcp;

@@ -54,6 +54,7 @@ pub(crate) struct NodeInner {
     pub(crate) stop: watch::Sender<bool>,
     expires_accepted: AtomicBool,
     pub(crate) accepted: crate::accepted::Accepted,
+    pub(crate) sessions: Arc<crate::sessions::Sessions>,
     listening: SocketAddr,
     processes: RwLock<HashMap<Arc<str>, Process>>,
     /// Who is told when a process of this node ends.
@@ -149,6 +150,7 @@ impl Node {
             stop,
             expires_accepted: AtomicBool::new(false),
             accepted: Default::default(),
+            sessions: crate::sessions::Sessions::new(),
             listening,
             processes: RwLock::default(),
             local_links: Mutex::default(),

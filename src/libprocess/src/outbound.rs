@@ -9,7 +9,8 @@
 mod batch;
 mod connection;
 mod dial;
-mod resend;
+mod replaced;
+mod responses;
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::Ordering;
@@ -305,6 +306,12 @@ impl Outbound {
         true
     }
 
+    /// Reports an exit to the linkers although their link continues, so that they make up for a lost message.
+    fn report_loss(&self, node: &NodeInner, address: Address) {
+        let links = lock(&self.peers).get(&address).map(|peer| peer.links.clone());
+        report_exits(node, links.unwrap_or_default());
+    }
+
     /// A socket has ended: what waited on it is dropped, and linkers are told if it was persistent.
     fn ended(&self, node: &NodeInner, address: Address, socket: &Arc<Socket>) {
         let mut links = HashMap::new();
@@ -324,10 +331,14 @@ impl Outbound {
             tracing::warn!("dropped {} bytes of messages to {address}", dropped.bytes());
         }
         self.idle.notify_waiters();
-        for (upid, linkers) in links {
-            for linker in linkers {
-                node.report_exit(linker, upid.clone());
-            }
+        report_exits(node, links);
+    }
+}
+
+fn report_exits(node: &NodeInner, links: HashMap<Upid, Vec<String>>) {
+    for (upid, linkers) in links {
+        for linker in linkers {
+            node.report_exit(linker, upid.clone());
         }
     }
 }

@@ -254,7 +254,11 @@ async fn a_reset_discards_what_is_stuck_and_refused_connections_then_break_no_li
     assert_eq!(soon(old.read_to_end(&mut Vec::new())).await.unwrap_err().kind(), std::io::ErrorKind::ConnectionReset);
     assert!(tokio::time::timeout(Duration::from_millis(200), inbox.recv()).await.is_err());
     let listener = TcpListener::bind(to.address.to_string()).await.unwrap();
-    let seen = read_until(&mut soon(listener.accept()).await.unwrap().0, b"Host: \r\n\r\n").await;
+    let mut fresh = soon(listener.accept()).await.unwrap().0;
+    // This peer never answers, so the message follows the probe after a timeout.
+    assert!(read_until(&mut fresh, b"Host: \r\n\r\n").await.starts_with("POST /__probe__/__probe__ "));
+    let seen = read_until(&mut fresh, b"Host: \r\n\r\n").await;
+    drop(fresh);
     assert!(seen.starts_with("POST /x/later "), "{seen}");
     assert_eq!(exited(&mut inbox).await, to);
 }
@@ -271,4 +275,72 @@ async fn a_link_to_a_new_leader_closes_the_connection_to_the_former_one() {
     assert_eq!(soon(old.read(&mut [0; 8])).await.unwrap(), 0);
     assert_eq!(node.links_of("a"), [leader.upid("master")]);
     assert!(inbox.is_empty());
+}
+
+#[tokio::test]
+async fn a_process_that_starts_during_a_redial_breaks_the_link_and_gets_no_message() {
+    let node = node().await;
+    let peer = Peer::new().await;
+    let mut inbox = node.spawn_process("a").unwrap();
+    let to = peer.upid("x");
+    let _held = node.hold_link("holder", &to);
+    let _old = peer.accept().await;
+    drop(peer);
+    node.reset(to.address, Reset::Always);
+    node.link("a", &to, LinkMode::Reuse);
+    node.send("a", &to, "shutdown", "");
+    assert!(tokio::time::timeout(Duration::from_millis(500), inbox.recv()).await.is_err());
+    let successor = Node::bind(Config { port: to.address.port, ..Config::loopback() }).await.unwrap();
+    let mut received = successor.spawn_process("x").unwrap();
+    assert_eq!(exited(&mut inbox).await, to);
+    node.send("a", &to, "welcome", "");
+    assert_eq!(message(&mut received).await.name, "welcome");
+}
+
+/// Opens a connection with a probe. Returns it with the ID of its session.
+async fn join(node: &Node, position: &str) -> (Raw, String) {
+    let mut raw = Raw::connect(node).await;
+    raw.say(post("a@127.0.0.1:1", "x", "__probe__", position.as_bytes())).await;
+    let answer = raw.until("a greeting", |seen| seen.ends_with(b"\r\n\r\n")).await;
+    let greeting = answer.split_once("Libprocess-Link: ").unwrap().1;
+    (raw, greeting.split(' ').nth(1).unwrap().to_owned())
+}
+
+async fn send_numbered(raw: &mut Raw, numbers: std::ops::Range<usize>) {
+    let messages = numbers.flat_map(|number| post("a@127.0.0.1:1", "x", &number.to_string(), b""));
+    raw.say(messages.collect::<Vec<u8>>()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn two_connections_of_a_session_deliver_each_message_once_and_in_order_to_a_full_mailbox() {
+    let node = node().await;
+    let mut inbox = node.spawn_process_with("x", 1000).unwrap();
+    let (mut old, session) = join(&node, "").await;
+    send_numbered(&mut old, 0..100).await;
+    assert_eq!(message(&mut inbox).await.name, "0");
+    let (mut fresh, continued) = join(&node, &format!("{session} 1")).await;
+    assert_eq!(continued, session);
+    send_numbered(&mut fresh, 1..200).await;
+    send_numbered(&mut old, 100..150).await;
+    for number in 1..200 {
+        assert_eq!(message(&mut inbox).await.name, number.to_string());
+    }
+    assert_eq!(old.statuses(151).await, [202; 151]);
+    assert_eq!(fresh.statuses(200).await, [202; 200]);
+    assert!(inbox.is_empty());
+}
+
+#[tokio::test]
+async fn a_stranger_who_names_the_same_sender_does_not_affect_its_session() {
+    let node = node().await;
+    let mut inbox = node.spawn_process("x").unwrap();
+    let (mut genuine, session) = join(&node, "").await;
+    for position in ["", "0 5", "1 18446744073709551615", "-1 x"] {
+        let (mut stranger, other) = join(&node, position).await;
+        assert_ne!(other, session);
+        send_numbered(&mut stranger, 7..8).await;
+        assert_eq!(message(&mut inbox).await.name, "7");
+    }
+    send_numbered(&mut genuine, 0..1).await;
+    assert_eq!(message(&mut inbox).await.name, "0");
 }

@@ -12,7 +12,7 @@ use crate::upid::{Address, Upid};
 
 impl Node {
     /// Declares that a registration makes up for the messages that were written to a linked process so far. If their connection
-    /// is stalled, it is replaced as soon as a new one works. A healthy connection loses nothing.
+    /// is stalled, it is replaced as soon as a new one works. They are lost only if the [session](crate::link) cannot be continued.
     pub fn renew(&self, to: &Upid) {
         self.inner.outbound.renew(to);
     }

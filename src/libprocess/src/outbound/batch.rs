@@ -4,29 +4,26 @@ use std::collections::VecDeque;
 
 use bytes::{Buf as _, Bytes, BytesMut};
 
-use super::resend::Resend;
+use crate::link::{Resend, Sent};
 use crate::message::{BODY_END, COPY_LIMIT, encode, encode_head};
 use crate::upid::Upid;
 
 /// Small messages are joined up to this size.
 const PIECE: usize = 256 << 10;
 
-/// The most that is kept for sending it again.
-const MAX_UNANSWERED: usize = 64 << 20;
-
 /// Whole messages, in order. Small ones are joined, and large bodies are not copied.
 #[derive(Default)]
 pub(super) struct Batch {
     pieces: VecDeque<Bytes>,
     tail: BytesMut,
-    /// With the encoded length of each.
-    messages: VecDeque<(usize, Resend)>,
+    messages: Vec<Sent>,
     pub(super) bytes: usize,
 }
 
 impl Batch {
     pub(super) fn push(&mut self, from: &Upid, to: &Upid, name: &str, body: Bytes) {
-        let (before, resend) = (self.tail.len(), Resend::of(&from.id, name, &body));
+        let before = self.tail.len();
+        let rule = Resend::of(&from.id, name, &body);
         let length;
         if body.len() < COPY_LIMIT {
             encode(from, &to.id, name, &body, &mut self.tail);
@@ -38,7 +35,7 @@ impl Batch {
             self.pieces.push_back(body);
             self.tail.extend_from_slice(BODY_END);
         }
-        self.messages.push_back((length, resend));
+        self.messages.push(Sent { size: length, rule });
         self.bytes += length;
         if self.tail.len() >= PIECE {
             self.seal();
@@ -50,8 +47,7 @@ impl Batch {
     }
 
     pub(super) fn strictest(&self) -> Resend {
-        let rules = self.messages.iter().map(|(_, resend)| *resend);
-        rules.max().unwrap_or(Resend::Obsolete)
+        Resend::strictest(self.messages.iter().map(|message| message.rule))
     }
 
     fn seal(&mut self) {
@@ -79,119 +75,48 @@ pub(super) fn advance(
     }
 }
 
-/// The messages of one connection that may not have arrived. A peer answers each message when it has delivered it.
+/// The bytes of the messages that a link may have to send again.
 #[derive(Default)]
-pub(super) struct Unanswered {
-    kept: Batch,
-    /// The number of messages before those, of which no copy is kept.
-    forgotten: usize,
-    forgotten_are_obsolete: bool,
+pub(super) struct Copies {
+    pieces: VecDeque<Bytes>,
+    bytes: usize,
 }
 
-impl Unanswered {
-    /// Keeps a batch, and returns the bytes to write.
-    pub(super) fn add(&mut self, mut batch: Batch) -> VecDeque<Bytes> {
+impl Copies {
+    /// Keeps a batch. Returns its messages, and the bytes to write.
+    pub(super) fn add(&mut self, mut batch: Batch) -> (Vec<Sent>, VecDeque<Bytes>) {
         batch.seal();
-        let pieces = batch.pieces.clone();
-        if self.kept.bytes > MAX_UNANSWERED {
-            self.forget();
-        }
-        if self.kept.is_empty() {
-            self.kept = batch;
-        } else {
-            self.kept.pieces.append(&mut batch.pieces);
-            self.kept.messages.append(&mut batch.messages);
-            self.kept.bytes += batch.bytes;
-        }
-        pieces
+        self.pieces.extend(batch.pieces.iter().cloned());
+        self.bytes += batch.bytes;
+        (batch.messages, batch.pieces)
     }
 
-    pub(super) fn answer(&mut self) {
-        if self.forgotten > 0 {
-            self.forgotten -= 1;
-        } else if let Some((length, _)) = self.kept.messages.pop_front() {
-            advance(&mut self.kept.pieces, length, |_, _| {});
-            self.kept.bytes -= length;
-            if self.kept.is_empty() {
-                // An idle connection holds no buffer.
-                self.kept = Batch::default();
-            }
+    pub(super) fn keep_last(&mut self, bytes: usize) {
+        advance(
+            &mut self.pieces,
+            self.bytes.saturating_sub(bytes),
+            |_, _| {},
+        );
+        self.bytes = bytes;
+        if bytes == 0 {
+            // An idle connection holds no buffer.
+            self.pieces = VecDeque::new();
         }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.forgotten == 0 && self.kept.is_empty()
-    }
-
-    /// Frees the copies.
-    pub(super) fn forget(&mut self) {
-        self.forgotten += std::mem::take(&mut self.kept).messages.len();
-        self.forgotten_are_obsolete = false;
-    }
-
-    /// A registration makes up for the loss of the present messages, except for operations.
-    pub(super) fn make_obsolete(&mut self) {
-        self.forgotten_are_obsolete = true;
-        for (_, resend) in &mut self.kept.messages {
-            if !matches!(resend, Resend::Always | Resend::Never) {
-                *resend = Resend::Obsolete;
-            }
-        }
-    }
-
-    /// The rule of the message that delays a replacement most.
-    pub(super) fn strictest(&self) -> Resend {
-        if self.forgotten > 0 && !self.forgotten_are_obsolete {
-            return Resend::Never;
-        }
-        self.kept.strictest()
-    }
-
-    /// What a replacement sends first.
-    pub(super) fn into_resent(mut self) -> Batch {
-        let mut resent = Batch::default();
-        for (length, resend) in self.kept.messages {
-            let again = matches!(resend, Resend::Always | Resend::IfDead);
-            advance(&mut self.kept.pieces, length, |piece, step| {
-                resent.pieces.extend(again.then(|| piece.slice(..step)));
-            });
-            if again {
-                resent.messages.push_back((length, resend));
-                resent.bytes += length;
-            }
-        }
-        resent
-    }
-}
-
-/// Finds the status lines in a stream of HTTP responses.
-#[derive(Default)]
-pub(super) struct StatusLines {
-    matched: usize,
-}
-
-impl StatusLines {
-    /// Calls `found` for each, with whether it reports success.
-    pub(super) fn scan(&mut self, mut bytes: &[u8], mut found: impl FnMut(bool)) {
-        const START: &[u8] = b"HTTP/1.1 ";
-        loop {
-            if self.matched == 0 {
-                let start = memchr::memchr(b'H', bytes);
-                bytes = start.and_then(|at| bytes.get(at..)).unwrap_or_default();
-            }
-            let Some((&byte, rest)) = bytes.split_first() else {
-                return;
-            };
-            bytes = rest;
-            self.matched = match START.get(self.matched) {
-                Some(&expected) if expected == byte => self.matched + 1,
-                Some(_) => usize::from(byte == b'H'),
-                None => {
-                    found(byte == b'2');
-                    0
+    /// Keeps only the messages that a replacement sends again, and returns their bytes.
+    pub(super) fn retain(&mut self, messages: &[(usize, bool)]) -> VecDeque<Bytes> {
+        self.keep_last(messages.iter().map(|(size, _)| size).sum());
+        let mut old = std::mem::take(self).pieces;
+        for &(size, again) in messages {
+            advance(&mut old, size, |piece, length| {
+                if again {
+                    self.pieces.push_back(piece.slice(..length));
+                    self.bytes += length;
                 }
-            };
+            });
         }
+        self.pieces.clone()
     }
 }
 
@@ -199,78 +124,28 @@ impl StatusLines {
 mod tests {
     use super::*;
 
-    fn batch(messages: &[(&str, usize)]) -> Batch {
-        let (mut batch, pid) = (Batch::default(), Upid::default());
-        for (name, size) in messages {
-            batch.push(
-                &pid,
-                &pid,
-                &format!("mesos.internal.{name}"),
-                vec![7; *size].into(),
-            );
+    fn batch(body_sizes: &[usize]) -> Batch {
+        let mut batch = Batch::default();
+        let pid = Upid::default();
+        for size in body_sizes {
+            batch.push(&pid, &pid, "message", vec![7; *size].into());
         }
         batch
     }
 
-    fn bytes(batch: Batch) -> Vec<u8> {
-        Unanswered::default()
-            .add(batch)
-            .into_iter()
-            .flatten()
-            .collect()
-    }
-
-    const LAUNCH: (&str, usize) = ("RunTaskMessage", 20_000);
-    const PONG: (&str, usize) = ("PongSlaveMessage", 0);
-    const WRITE: (&str, usize) = ("log.WriteRequest", 50_000);
-
     #[test]
-    fn a_launch_prevents_a_replacement_until_it_is_answered_or_obsolete() {
-        let mut unanswered = Unanswered::default();
-        unanswered.add(batch(&[LAUNCH, PONG]));
-        assert_eq!(unanswered.strictest(), Resend::DropIfRenewed);
-        unanswered.answer();
-        assert_eq!(unanswered.strictest(), Resend::Always);
-        unanswered.add(batch(&[LAUNCH, WRITE, PONG]));
-        unanswered.make_obsolete();
-        assert_eq!(unanswered.strictest(), Resend::Always);
-        assert_eq!(
-            bytes(unanswered.into_resent()),
-            bytes(batch(&[PONG, WRITE, PONG]))
+    fn a_replacement_gets_exactly_the_bytes_of_the_chosen_messages() {
+        let mut copies = Copies::default();
+        let (messages, _) = copies.add(batch(&[1, 0, 20_000, 50_000, 5]));
+        let unanswered = messages.iter().skip(1).map(|message| message.size);
+        let chosen: Vec<_> = unanswered.zip([true, false, true, true]).collect();
+        let (_, expected) = Copies::default().add(batch(&[0, 50_000, 5]));
+        let resent = copies.retain(&chosen);
+        assert!(
+            resent
+                .into_iter()
+                .flatten()
+                .eq(expected.into_iter().flatten())
         );
-    }
-
-    #[test]
-    fn messages_without_a_copy_prevent_a_replacement_and_get_the_first_answers() {
-        let mut unanswered = Unanswered::default();
-        unanswered.add(batch(&[PONG]));
-        unanswered.forget();
-        unanswered.add(batch(&[WRITE]));
-        assert_eq!(unanswered.strictest(), Resend::Never);
-        unanswered.answer();
-        assert_eq!(unanswered.strictest(), Resend::Always);
-        assert_eq!(bytes(unanswered.into_resent()), bytes(batch(&[WRITE])));
-    }
-
-    #[test]
-    fn status_lines_are_found_in_random_text_however_it_is_split() {
-        const PARTS: [&str; 6] = ["HTTP/1.1 202", "HTTP/1.1 404", "H", "HTTP/1.", "\r\n", "é"];
-        let mut seed = 1_u32;
-        for size in 1..200 {
-            let parts = [(); 50].map(|()| {
-                seed = seed.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
-                (seed >> 16) as usize % PARTS.len()
-            });
-            let (mut lines, mut found) = (StatusLines::default(), Vec::new());
-            for chunk in parts
-                .map(|part| PARTS[part])
-                .concat()
-                .as_bytes()
-                .chunks(size)
-            {
-                lines.scan(chunk, |success| found.push(usize::from(!success)));
-            }
-            assert!(parts.into_iter().filter(|part| *part < 2).eq(found));
-        }
     }
 }

@@ -1,13 +1,10 @@
 //! The task of a [`Socket`]: it opens, writes, watches and replaces the TCP connection.
 //!
 //! ```text
-//! dialing --> open <--(acknowledged, or replaced)--> stalled        an error or a close by the peer ends the socket
-//!    ^          |                                       |
-//!    +--(a message)-- closed <--------(reset)-----------+
+//! dialing --> open --(reset)--> closed --(a message)--> dialing        an error or a close by the peer ends the socket
 //! ```
 //!
-//! A connection is stalled while the kernel retransmits in vain. Further messages then stay in the queue, so that only the first few
-//! are in doubt, and their [`Resend`] rules decide on a replacement. A failed replacement changes nothing.
+//! While it is open, a [`Link`] decides when to write, probe and replace.
 
 use std::collections::VecDeque;
 use std::future::{pending, poll_fn};
@@ -18,13 +15,16 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use tokio::io::{AsyncRead as _, AsyncWrite as _, AsyncWriteExt as _, ReadBuf};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::batch::{Batch, StatusLines, Unanswered, advance};
-use super::resend::Resend;
-use super::{Reset, Socket, dial, lock};
+use super::batch::{Copies, advance};
+use super::dial::{self, Probed};
+use super::replaced::Replaced;
+use super::responses::Responses;
+use super::{PROBE, Reset, Socket, lock};
+use crate::link::{CHECK_INTERVAL, Check, Link, Tcp};
 use crate::node::NodeInner;
 use crate::stream::Stream;
 use crate::tcp::{self, Progress};
@@ -37,12 +37,6 @@ const LINGER: Duration = Duration::from_secs(30);
 /// How long a superseded socket may go on with what it was writing.
 const SUPERSEDED: Duration = Duration::from_secs(5);
 
-/// How often the kernel is asked about a link with unanswered messages.
-const CHECK: Duration = Duration::from_millis(500);
-
-/// A connection is dead if it stays stalled for this long, and for two retransmissions, while every new one works.
-const DEAD: Duration = Duration::from_secs(10);
-
 /// Pieces that are given to the kernel at once.
 const SLICES: usize = 64;
 
@@ -54,9 +48,13 @@ pub(super) async fn run(
 ) -> io::Result<()> {
     let mut was_reset = false;
     loop {
+        while was_reset && lock(&socket.queue).waiting.is_empty() {
+            socket.wake.notified().await;
+        }
+        let dialed_at = node.sessions.uptime();
         // Boxed, so that established connections do not keep the memory.
         if let Some(stream) = Box::pin(open(node, address, socket, was_reset)).await? {
-            let mut connection = Connection::new(stream);
+            let mut connection = Connection::new(node, stream, dialed_at);
             if connection.serve(node, address, socket).await? == End::Finished {
                 return Box::pin(connection.finish()).await;
             }
@@ -74,9 +72,6 @@ async fn open(
     socket: &Socket,
     was_reset: bool,
 ) -> io::Result<Option<Stream>> {
-    while was_reset && lock(&socket.queue).waiting.is_empty() {
-        socket.wake.notified().await;
-    }
     let reset = async {
         while lock(&socket.queue).reset.take().is_none() {
             socket.wake.notified().await;
@@ -96,45 +91,38 @@ enum End {
     Reset,
 }
 
-type Attempt = Pin<Box<dyn Future<Output = Option<Stream>> + Send>>;
-
-struct Stall {
-    attempt: Option<Attempt>,
-    next_attempt: Instant,
-    /// Since when all attempts have succeeded, and the kernel's count of timeouts then.
-    reachable: Option<(Instant, u8)>,
-}
-
-impl Stall {
-    /// The outcome of the current attempt, if there is one.
-    async fn outcome(stall: &mut Option<Self>) -> Option<Stream> {
-        match stall.as_mut().and_then(|stall| stall.attempt.as_mut()) {
-            Some(attempt) => attempt.await,
-            None => pending().await,
-        }
-    }
-}
+type Attempt = Pin<Box<dyn Future<Output = Option<Probed>> + Send>>;
 
 struct Connection {
+    link: Link,
     stream: Stream,
     unwritten: VecDeque<Bytes>,
     /// Bytes that the stream has accepted and is still flushing.
     flushing: Option<usize>,
-    unanswered: Unanswered,
-    answers: StatusLines,
-    /// Old releases and some third-party drivers never answer.
-    has_answered: bool,
+    copies: Copies,
+    responses: Responses,
+    replaced: Replaced,
+    is_finished: bool,
 }
 
 impl Connection {
-    fn new(stream: Stream) -> Self {
+    fn new(node: &NodeInner, stream: Stream, dialed_at: Duration) -> Self {
+        let link = Link::new(dialed_at, node.sessions.uptime());
+        let mut unwritten = VecDeque::new();
+        if link.is_identifying() {
+            let mut probe = BytesMut::new();
+            dial::encode_probe(node, PROBE, None, &mut probe);
+            unwritten.push_back(probe.freeze());
+        }
         Self {
+            link,
             stream,
-            unwritten: VecDeque::new(),
+            unwritten,
             flushing: None,
-            unanswered: Unanswered::default(),
-            answers: StatusLines::default(),
-            has_answered: false,
+            copies: Copies::default(),
+            responses: Responses::new(),
+            replaced: Replaced::default(),
+            is_finished: false,
         }
     }
 
@@ -142,8 +130,12 @@ impl Connection {
         !self.unwritten.is_empty() || self.flushing.is_some()
     }
 
-    fn progress(&self) -> Progress {
-        Progress::of(self.stream.socket())
+    fn tcp(&self) -> Tcp {
+        let progress = Progress::of(self.stream.socket());
+        Tcp {
+            timeouts: progress.timeouts(),
+            is_pending: progress.is_pending(),
+        }
     }
 
     async fn serve(
@@ -152,13 +144,15 @@ impl Connection {
         address: Address,
         socket: &Arc<Socket>,
     ) -> io::Result<End> {
-        let (mut stall, mut next_check) = (None, None);
+        let mut attempt = None;
+        let mut next_check = None;
         loop {
-            if let Some(end) = self.follow_queue(socket, stall.is_some()) {
+            if let Some(end) = self.follow_queue(socket) {
                 return Ok(end);
             }
-            if socket.persistent && self.is_writing() {
-                next_check.get_or_insert_with(|| Instant::now() + CHECK);
+            self.copies.keep_last(self.link.kept_size());
+            if (socket.persistent && self.is_writing()) || self.link.is_identifying() {
+                next_check.get_or_insert_with(|| Instant::now() + CHECK_INTERVAL);
             } else if !socket.persistent
                 && !self.is_writing()
                 && node.outbound.release(address, socket)
@@ -169,21 +163,25 @@ impl Connection {
                 biased;
                 written = poll_fn(|cx| self.poll_transfer(cx)) => {
                     node.outbound.written(socket, written?);
-                    if self.unanswered.is_empty() {
-                        (stall, next_check) = (None, None);
+                    if !self.link.awaits_answer() {
+                        next_check = None;
                     }
                 }
                 () = until(next_check) => {
-                    next_check = self.check(node, address, &mut stall).then(|| Instant::now() + CHECK);
-                }
-                fresh = Stall::outcome(&mut stall) => {
-                    // The agent may have restarted, and must not get the operations for its predecessor.
-                    let fresh = fresh.filter(|_| lock(&socket.queue).waiting.strictest() < Resend::Never);
-                    if let Some(fresh) = stall.as_mut().and_then(|stall| self.judge(stall, fresh)) {
-                        tracing::info!("Replacing the stalled connection to {address}");
-                        self.replace(fresh, socket);
-                        stall = None;
+                    let check = self.link.check(node.sessions.uptime(), self.tcp());
+                    next_check = (check != Check::Idle).then(|| Instant::now() + CHECK_INTERVAL);
+                    if let Check::Probe(position) = check {
+                        let node = Arc::clone(node);
+                        attempt = Some(Box::pin(async move { dial::probe(&node, address, position).await }) as Attempt);
                     }
+                }
+                probed = outcome(&mut attempt) => {
+                    attempt = None;
+                    // A reset that was requested meanwhile must not be preceded by copies of the messages.
+                    if let Some(end) = self.follow_queue(socket) {
+                        return Ok(end);
+                    }
+                    self.follow_probe(node, address, socket, probed)?;
                 }
                 () = socket.wake.notified() => {}
             }
@@ -191,96 +189,75 @@ impl Connection {
     }
 
     /// Carries out the queue's requests, and takes its messages if they can be written.
-    fn follow_queue(&mut self, socket: &Socket, stalled: bool) -> Option<End> {
+    fn follow_queue(&mut self, socket: &Socket) -> Option<End> {
         let mut queue = lock(&socket.queue);
         if let Some(reset) = queue.reset.take()
-            && (reset == Reset::Always || self.is_writing() || self.progress().is_pending())
+            && (reset == Reset::Always || self.is_writing() || self.tcp().is_pending)
         {
             return Some(End::Reset);
         }
         if take(&mut queue.renewed) {
-            self.unanswered.make_obsolete();
+            self.link.renew();
+            self.replaced = Replaced::default();
         }
-        if !self.is_writing() && !queue.waiting.is_empty() && (take(&mut queue.flushed) || !stalled)
+        if !self.is_writing()
+            && !queue.waiting.is_empty()
+            && (take(&mut queue.flushed) || self.link.may_write())
         {
             queue.writing = queue.waiting.bytes;
-            self.unwritten = self.unanswered.add(take(&mut queue.waiting));
+            let (messages, pieces) = self.copies.add(take(&mut queue.waiting));
+            self.link.write(messages);
+            self.unwritten = pieces;
         }
         let superseded = queue.superseded?;
         (!self.is_writing() || superseded.elapsed() > SUPERSEDED).then_some(End::Finished)
     }
 
-    /// Begins or ends a stall, and starts attempts to replace the connection. Returns whether to check again.
-    fn check(
+    /// Switches to the probed connection if the link says so.
+    fn follow_probe(
         &mut self,
-        node: &Arc<NodeInner>,
+        node: &NodeInner,
         address: Address,
-        stall: &mut Option<Stall>,
-    ) -> bool {
-        let (progress, now) = (self.progress(), Instant::now());
-        if progress.timeouts() == 0 {
-            *stall = None;
-            if !progress.is_pending() && !self.has_answered {
-                self.unanswered.forget();
-            }
-            return progress.is_pending();
-        }
-        // TCP repairs the loss of a few packets before the first attempt.
-        let stall = stall.get_or_insert(Stall {
-            attempt: None,
-            next_attempt: now + dial::INTERVAL,
-            reachable: None,
-        });
-        if stall.attempt.is_none()
-            && now >= stall.next_attempt
-            && self.unanswered.strictest() <= Resend::DropIfDead
-        {
-            let node = Arc::clone(node);
-            stall.attempt = Some(Box::pin(
-                async move { dial::replacement(&node, address).await },
-            ));
-            stall.next_attempt = now + dial::INTERVAL;
-        }
-        true
-    }
-
-    /// Returns the result of an attempt if it may replace this connection.
-    fn judge(&self, stall: &mut Stall, fresh: Option<Stream>) -> Option<Stream> {
-        let timeouts = self.progress().timeouts();
-        stall.attempt = None;
-        if fresh.is_none() || timeouts == 0 {
-            stall.reachable = None;
-            return None;
-        }
-        let (since, earlier) = *stall.reachable.get_or_insert((Instant::now(), timeouts));
-        let is_dead = since.elapsed() >= DEAD && timeouts.saturating_sub(earlier) >= 2;
-        let allowed = if is_dead {
-            Resend::DropIfDead
-        } else {
-            Resend::Always
+        socket: &Socket,
+        probed: Option<Probed>,
+    ) -> io::Result<()> {
+        let reply = probed.as_ref().map(|probed| probed.reply);
+        let queued = lock(&socket.queue).waiting.strictest();
+        let decision = self
+            .link
+            .probed(node.sessions.uptime(), self.tcp(), reply, queued);
+        let (Some(replacement), Some(probed)) = (decision.map_err(io::Error::other)?, probed)
+        else {
+            return Ok(());
         };
-        fresh.filter(|_| self.unanswered.strictest() <= allowed)
-    }
-
-    fn replace(&mut self, fresh: Stream, socket: &Socket) {
-        let resent: Batch = take(&mut self.unanswered).into_resent();
-        tcp::reset_on_close(self.stream.socket());
-        *self = Self::new(fresh);
-        lock(&socket.queue).writing = resent.bytes;
-        self.unwritten = self.unanswered.add(resent);
+        tracing::info!("Replacing the stalled connection to {address}");
+        let old = std::mem::replace(&mut self.stream, probed.stream);
+        tcp::reset_on_close(old.socket());
+        if replacement.watch_old_socket {
+            self.replaced.watch(old);
+        }
+        self.responses = probed.responses;
+        self.flushing = None;
+        self.unwritten = self.copies.retain(&replacement.messages);
+        lock(&socket.queue).writing = self.link.kept_size();
+        if replacement.report_loss {
+            node.outbound.report_loss(node, address);
+        }
+        Ok(())
     }
 
     /// Ready with the number of bytes that were written, or with 0 when the last answer has arrived.
     fn poll_transfer(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
+        self.replaced.poll(cx)?;
         let written = if self.is_writing() {
             self.poll_write(cx)?
         } else {
             Poll::Pending
         };
-        let awaited = !self.unanswered.is_empty();
+        let awaited = self.link.awaits_answer();
         match self.poll_answers(cx) {
             Poll::Ready(error) => Poll::Ready(Err(error)),
-            Poll::Pending if written.is_pending() && awaited && self.unanswered.is_empty() => {
+            Poll::Pending if written.is_pending() && awaited && !self.link.awaits_answer() => {
                 Poll::Ready(Ok(0))
             }
             Poll::Pending => written.map(Ok),
@@ -320,10 +297,15 @@ impl Connection {
                     "the peer closed the connection",
                 ));
             }
-            self.answers.scan(read.filled(), |_| {
-                self.has_answered = true;
-                self.unanswered.answer();
+            let mut failure = None;
+            self.responses.scan(read.filled(), |_, greeting| {
+                if let Err(error) = self.link.answered(greeting) {
+                    failure = Some(error);
+                }
             });
+            if let Some(error) = failure {
+                return Poll::Ready(io::Error::other(error));
+            }
         }
     }
 
@@ -335,8 +317,8 @@ impl Connection {
             Ok(())
         };
         let result = timeout(LINGER, closed).await.unwrap_or(Ok(()));
-        // The kernel may still deliver them.
-        self.unanswered = Unanswered::default();
+        // The kernel may still deliver the unanswered messages.
+        self.is_finished = true;
         result
     }
 }
@@ -344,9 +326,16 @@ impl Connection {
 impl Drop for Connection {
     /// Messages on an abandoned link must not arrive minutes later.
     fn drop(&mut self) {
-        if !self.unanswered.is_empty() && self.progress().timeouts() > 1 {
+        if !self.is_finished && self.link.awaits_answer() && self.tcp().timeouts > 1 {
             tcp::reset_on_close(self.stream.socket());
         }
+    }
+}
+
+async fn outcome(attempt: &mut Option<Attempt>) -> Option<Probed> {
+    match attempt {
+        Some(attempt) => attempt.await,
+        None => pending().await,
     }
 }
 

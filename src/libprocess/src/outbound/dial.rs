@@ -11,7 +11,8 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::PROBE;
-use super::batch::StatusLines;
+use super::responses::Responses;
+use crate::link::{ATTEMPT_INTERVAL, Position, Reply};
 use crate::node::NodeInner;
 use crate::stream::Stream;
 use crate::upid::{Address, Upid};
@@ -19,9 +20,6 @@ use crate::{descriptors, encode};
 
 /// The kernel repeats its SYN after a second, so attempts of this length send one every second.
 const ATTEMPT: Duration = Duration::from_secs(2);
-
-/// The shortest time between the starts of two attempts.
-pub(super) const INTERVAL: Duration = Duration::from_secs(1);
 
 /// For the TLS handshake of a replacement and the answers to its probes.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -34,7 +32,7 @@ pub(super) async fn connect(node: &NodeInner, address: Address) -> io::Result<St
     let further = async {
         sleep(ATTEMPT).await;
         loop {
-            let next = Instant::now() + INTERVAL;
+            let next = Instant::now() + ATTEMPT_INTERVAL;
             match attempt(node, address).await {
                 Some(socket) => return socket,
                 None => sleep_until(next).await,
@@ -60,49 +58,87 @@ pub(super) async fn reconnect(node: &NodeInner, address: Address) -> io::Result<
                 if !std::mem::replace(&mut logged, true) {
                     tracing::warn!("Failed to reconnect to {address}, retrying: {error}");
                 }
-                sleep(INTERVAL).await;
+                sleep(ATTEMPT_INTERVAL).await;
             }
             result => return result,
         }
     }
 }
 
-/// A connection on which all linked processes have accepted a message. A handshake alone could be with a proxy, with a peer that
-/// is about to reject our certificate, or with another driver on the same port.
-pub(super) async fn replacement(node: &NodeInner, address: Address) -> Option<Stream> {
+/// A new connection whose probes have been answered.
+pub(super) struct Probed {
+    pub(super) stream: Stream,
+    pub(super) responses: Responses,
+    pub(super) reply: Reply,
+}
+
+pub(super) fn encode_probe(
+    node: &NodeInner,
+    process: &str,
+    position: Option<Position>,
+    out: &mut BytesMut,
+) {
+    let body = position
+        .map(|position| position.to_string())
+        .unwrap_or_default();
+    encode(
+        &Upid::new(PROBE, node.address),
+        process,
+        PROBE,
+        body.as_bytes(),
+        out,
+    );
+}
+
+/// Probes all linked processes on a new connection. A handshake alone could be with a proxy, with a peer that is about to reject
+/// our certificate, or with another driver on the same port.
+pub(super) async fn probe(
+    node: &NodeInner,
+    address: Address,
+    position: Option<Position>,
+) -> Option<Probed> {
     let processes = node.outbound.linked_processes(address);
-    // Last messages to a removed peer, such as a shutdown, are not for its successor.
+    // Removed peers must not use up the attempts that registered ones need.
     if processes.is_empty() {
         return None;
     }
     let socket = attempt(node, address).await?;
-    let probe = async {
+    let exchange = async {
         let mut stream = establish(node, socket, address).await.ok()?;
         let mut bytes = BytesMut::new();
         for process in &processes {
-            encode(
-                &Upid::new(PROBE, node.address),
-                process,
-                PROBE,
-                &[],
-                &mut bytes,
-            );
+            encode_probe(node, process, position, &mut bytes);
         }
+        let mut reply = Reply {
+            sent_at: node.sessions.uptime(),
+            position,
+            greeting: None,
+            accepted: true,
+        };
         stream.write_all_buf(&mut bytes).await.ok()?;
         stream.flush().await.ok()?;
-        let (mut lines, mut answers) = (StatusLines::default(), Vec::new());
-        while answers.len() < processes.len() {
+        let mut responses = Responses::new();
+        let mut answers = 0;
+        while answers < processes.len() {
             bytes.clear();
             stream
                 .read_buf(&mut bytes)
                 .await
                 .ok()
                 .filter(|count| *count > 0)?;
-            lines.scan(&bytes, |success| answers.push(success));
+            responses.scan(&bytes, |success, greeting| {
+                answers += 1;
+                reply.accepted &= success;
+                reply.greeting = reply.greeting.or(greeting);
+            });
         }
-        (!answers.contains(&false)).then_some(stream)
+        Some(Probed {
+            stream,
+            responses,
+            reply,
+        })
     };
-    timeout(PROBE_TIMEOUT, probe).await.ok()?
+    timeout(PROBE_TIMEOUT, exchange).await.ok()?
 }
 
 /// An optional attempt, which never takes the last file descriptors.

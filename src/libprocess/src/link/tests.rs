@@ -1,0 +1,187 @@
+use super::unanswered::MAX_KEPT;
+use super::*;
+
+const OURS: Greeting = Greeting {
+    incarnation: 1,
+    session: 10,
+    uptime: Duration::from_secs(1000),
+};
+const SUCCESSOR: Greeting = Greeting {
+    incarnation: 2,
+    session: 20,
+    uptime: Duration::from_secs(1),
+};
+
+type Decision = Result<Option<Replacement>, OtherProcess>;
+
+fn at(seconds: u8) -> Duration {
+    Duration::from_secs(seconds.into())
+}
+
+fn retransmitting(timeouts: u8) -> Tcp {
+    Tcp {
+        timeouts,
+        is_pending: true,
+    }
+}
+
+fn write(link: &mut Link, rules: &[Resend]) {
+    link.write(rules.iter().map(|&rule| Sent { size: 1, rule }).collect());
+}
+
+/// A link that has had one answer, and has stalled with these messages in doubt.
+fn stalled(greeting: Option<Greeting>, rules: &[Resend]) -> Link {
+    let mut link = Link::new(at(0), at(0));
+    write(&mut link, &[Resend::Harmless]);
+    link.answered(greeting).unwrap();
+    write(&mut link, rules);
+    assert_eq!(link.check(at(1), retransmitting(1)), Check::Again);
+    assert!(!link.may_write());
+    link
+}
+
+fn reply(link: &Link, second: u8, greeting: Option<Greeting>) -> Reply {
+    Reply {
+        sent_at: at(second),
+        position: link.position(),
+        greeting,
+        accepted: true,
+    }
+}
+
+fn probe(link: &mut Link, second: u8, greeting: Option<Greeting>) -> Decision {
+    let reply = reply(link, second, greeting);
+    link.probed(
+        at(second),
+        retransmitting(second),
+        Some(reply),
+        Resend::Harmless,
+    )
+}
+
+#[test]
+fn the_same_process_gets_all_unanswered_messages_at_once_even_after_a_registration() {
+    let mut link = stalled(Some(OURS), &[Resend::Never, Resend::DropIfRenewed]);
+    link.renew();
+    let position = Position {
+        session: 10,
+        number: 1,
+    };
+    assert_eq!(
+        link.check(at(2), retransmitting(2)),
+        Check::Probe(Some(position))
+    );
+    let replacement = probe(&mut link, 2, Some(OURS)).unwrap().unwrap();
+    assert_eq!(replacement.messages, [(1, true); 2]);
+    assert!(link.may_write() && !replacement.watch_old_socket);
+}
+
+#[test]
+fn a_restart_an_upgrade_and_a_rollback_break_the_link() {
+    for (before, after) in [
+        (Some(OURS), Some(SUCCESSOR)),
+        (None, Some(OURS)),
+        (Some(OURS), None),
+    ] {
+        let mut link = stalled(before, &[Resend::Harmless]);
+        assert_eq!(probe(&mut link, 2, after), Err(OtherProcess));
+    }
+}
+
+#[test]
+fn failed_refused_and_outdated_probes_change_nothing() {
+    let mut link = stalled(Some(OURS), &[Resend::Harmless; 2]);
+    let outdated = reply(&link, 2, Some(OURS));
+    link.answered(None).unwrap();
+    let refused = Reply {
+        accepted: false,
+        ..reply(&link, 2, None)
+    };
+    for reply in [None, Some(refused), Some(outdated)] {
+        assert_eq!(
+            link.probed(at(2), retransmitting(2), reply, Resend::Harmless),
+            Ok(None)
+        );
+    }
+}
+
+#[test]
+fn a_full_buffer_or_a_forgotten_session_only_delays_the_replacement() {
+    let new_session = Some(Greeting {
+        session: 11,
+        ..OURS
+    });
+    let mut link = stalled(Some(OURS), &[Resend::DropIfRenewed]);
+    assert_eq!(probe(&mut link, 2, new_session), Ok(None));
+    link.write(vec![Sent {
+        size: MAX_KEPT,
+        rule: Resend::Harmless,
+    }]);
+    write(&mut link, &[Resend::Never]);
+    assert_eq!(link.kept_size(), 1);
+    assert_eq!(probe(&mut link, 3, new_session), Ok(None));
+    link.answered(None).unwrap();
+    link.answered(None).unwrap();
+    assert_eq!(link.position().unwrap().number, 3);
+    assert_eq!(
+        probe(&mut link, 4, Some(OURS)).unwrap().unwrap().messages,
+        [(1, true)]
+    );
+}
+
+#[test]
+fn after_a_slow_dial_only_a_process_that_ran_before_it_gets_messages() {
+    for (greeting, is_same) in [(Some(OURS), true), (None, true), (Some(SUCCESSOR), false)] {
+        let mut link = Link::new(at(0), at(5));
+        assert!(!link.may_write());
+        assert_eq!(link.answered(greeting).is_ok(), is_same);
+        assert_eq!(link.may_write(), is_same);
+    }
+}
+
+#[test]
+fn an_old_socket_is_watched_only_if_its_late_messages_and_its_reset_do_no_harm() {
+    for (rule, renewed, watched) in [
+        (Resend::Harmless, false, true),
+        (Resend::Harmless, true, false),
+        (Resend::InOrder, false, false),
+    ] {
+        let mut link = stalled(None, &[rule]);
+        if renewed {
+            link.renew();
+        }
+        assert_eq!(
+            probe(&mut link, 2, None).unwrap().unwrap().watch_old_socket,
+            watched
+        );
+    }
+}
+
+#[test]
+fn an_anonymous_peer_never_gets_a_second_exit_or_launch() {
+    let exit = Resend::of("slave(1)", "mesos.internal.ExitedExecutorMessage", &[]);
+    let mut link = stalled(None, &[Resend::InOrder, exit]);
+    assert_eq!(probe(&mut link, 2, None), Ok(None));
+    let replacement = probe(&mut link, 12, None).unwrap().unwrap();
+    assert_eq!(replacement.messages, [(1, true), (1, false)]);
+    assert!(replacement.report_loss);
+
+    let mut link = stalled(None, &[Resend::DropIfRenewed]);
+    assert_eq!(link.check(at(60), retransmitting(8)), Check::Again);
+    link.renew();
+    assert_eq!(
+        probe(&mut link, 61, None).unwrap().unwrap().messages,
+        [(1, false)]
+    );
+}
+
+#[test]
+fn a_queued_shutdown_keeps_the_connection_to_an_anonymous_peer() {
+    let mut link = stalled(None, &[Resend::Harmless]);
+    let shutdown = Resend::of("master", "mesos.internal.ShutdownMessage", &[]);
+    let reply = reply(&link, 2, None);
+    assert_eq!(
+        link.probed(at(2), retransmitting(2), Some(reply), shutdown),
+        Ok(None)
+    );
+}

@@ -1,0 +1,148 @@
+//! The [`Session`]s of a node's accepted connections.
+
+use std::collections::{HashMap, VecDeque};
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use tokio::sync::OwnedMutexGuard;
+
+use crate::link::{Greeting, Position, Session};
+
+/// Sessions that are remembered after their connection has failed. The sender may not have noticed, and can continue them.
+const MAX_INTERRUPTED: usize = 16_384;
+
+type Shared = Arc<tokio::sync::Mutex<Session>>;
+
+#[derive(Default)]
+struct Table {
+    /// With the number of its connections and its entries in `interrupted`.
+    sessions: HashMap<u64, (Shared, usize)>,
+    /// Oldest first.
+    interrupted: VecDeque<u64>,
+    created: u64,
+}
+
+impl Table {
+    fn release(&mut self, id: u64) {
+        if let Some((_, users)) = self.sessions.get_mut(&id) {
+            *users -= 1;
+            if *users == 0 {
+                self.sessions.remove(&id);
+            }
+        }
+    }
+}
+
+pub(crate) struct Sessions {
+    /// A keyed hash with a key from the operating system.
+    secret: RandomState,
+    started: Instant,
+    table: Mutex<Table>,
+}
+
+impl Sessions {
+    pub(crate) fn new() -> Arc<Self> {
+        Arc::new(Self {
+            secret: RandomState::new(),
+            started: Instant::now(),
+            table: Mutex::default(),
+        })
+    }
+
+    /// The node's age, which is also the clock of its links.
+    pub(crate) fn uptime(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    fn table(&self) -> MutexGuard<'_, Table> {
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Continues the requested session if it exists, and otherwise starts one.
+    pub(crate) fn join(self: &Arc<Self>, requested: Option<Position>) -> (Member, Greeting) {
+        let mut table = self.table();
+        let known = requested.filter(|position| table.sessions.contains_key(&position.session));
+        let position = known.unwrap_or_else(|| {
+            table.created += 1;
+            Position {
+                session: self.secret.hash_one(table.created),
+                number: 0,
+            }
+        });
+        let (session, users) = table.sessions.entry(position.session).or_default();
+        *users += 1;
+        let member = Member {
+            sessions: Arc::clone(self),
+            session: Arc::clone(session),
+            position,
+            closed_by_sender: false,
+        };
+        let greeting = Greeting {
+            incarnation: self.secret.hash_one("incarnation"),
+            session: position.session,
+            uptime: self.uptime(),
+        };
+        (member, greeting)
+    }
+}
+
+/// One connection of a session.
+pub(crate) struct Member {
+    sessions: Arc<Sessions>,
+    session: Shared,
+    pub(crate) position: Position,
+    closed_by_sender: bool,
+}
+
+impl Member {
+    /// Hold this until the admitted messages are in their mailboxes, so that another connection cannot overtake them.
+    pub(crate) async fn lock(&self) -> OwnedMutexGuard<Session> {
+        // `lock_owned` can yield although the lock is free, and later input of other connections would then come first.
+        match Arc::clone(&self.session).try_lock_owned() {
+            Ok(session) => session,
+            Err(_) => Arc::clone(&self.session).lock_owned().await,
+        }
+    }
+
+    /// The sender has closed the connection.
+    pub(crate) fn close(mut self) {
+        self.closed_by_sender = true;
+    }
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        let mut table = self.sessions.table();
+        if self.closed_by_sender {
+            return table.release(self.position.session);
+        }
+        table.interrupted.push_back(self.position.session);
+        if table.interrupted.len() > MAX_INTERRUPTED
+            && let Some(oldest) = table.interrupted.pop_front()
+        {
+            table.release(oldest);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ended_connections_take_bounded_memory_and_never_displace_an_open_one() {
+        let sessions = Sessions::new();
+        let (open, _) = sessions.join(None);
+        sessions.join(None).0.close();
+        assert_eq!(sessions.table().sessions.len(), 1);
+        let interrupted = sessions.join(None).0.position;
+        assert_eq!(sessions.join(Some(interrupted)).0.position, interrupted);
+        for _ in 0..2 * MAX_INTERRUPTED {
+            sessions.join(None);
+        }
+        assert_eq!(sessions.table().sessions.len(), MAX_INTERRUPTED + 1);
+        assert_eq!(sessions.join(Some(open.position)).0.position, open.position);
+        assert_ne!(sessions.join(Some(interrupted)).0.position, interrupted);
+    }
+}
