@@ -63,6 +63,7 @@ pub struct Attempts {
 }
 
 /// One exchange.
+#[derive(Clone)]
 struct Session {
     master: usize,
     /// Of the master.
@@ -149,6 +150,7 @@ impl World {
         let (node, client) = (Node::Master(master), client.to_string());
         let peers = &mut self.masters[master].authenticator.0;
         peers.insert(peer.clone(), Peer::Authenticating(client.clone()));
+        self.renew_link((node, node_of(&peer)));
         self.link(node, node_of(&client), Link::Session(client.clone()));
         let session = Session {
             master,
@@ -160,14 +162,21 @@ impl World {
         self.ask_client(session, ROUND_TRIPS);
     }
 
+    fn send_step(&mut self, from: Node, to: Node, deliver: impl Fn(&mut World) + 'static) {
+        let name = "mesos.internal.AuthenticationStepMessage";
+        let rule = libprocess::link::Resend::of("", name, &[]);
+        self.send_on_link((from, to), name.to_owned(), rule, Box::new(deliver));
+    }
+
     fn ask_client(&mut self, session: Session, remaining: u8) {
         let (master, node) = (Node::Master(session.master), node_of(&session.client));
-        self.transmit(master, node, move |world| {
+        self.send_step(master, node, move |world| {
             if remaining == 0 {
                 world.end_attempt(&session.client, Ok(true));
             } else if world.attempt_of(&session.client).is_some() {
-                world.transmit(node, master, move |world| {
-                    world.client_responds(session, remaining - 1)
+                let session = session.clone();
+                world.send_step(node, master, move |world| {
+                    world.client_responds(session.clone(), remaining - 1)
                 });
             }
         });

@@ -180,6 +180,16 @@ impl World {
             ("reboot", _) => {
                 self.count("reboot");
                 self.stop(node, lasts, true);
+                if step.has("silent") {
+                    self.count("silent reboot");
+                    for peer in self.machines().into_iter().filter(|peer| *peer != node) {
+                        self.block(peer, node, lasts, false);
+                    }
+                }
+                if let (true, Node::Agent(agent)) = (step.has("empty"), node) {
+                    self.count("reused address");
+                    self.agents[agent].disk.erase();
+                }
             }
             ("replace", Node::Master(master)) => {
                 self.count("master with a new disk");
@@ -205,6 +215,7 @@ impl World {
     /// Cancels planned crashes, resets and slow inputs, and the steps that still wait for offers.
     pub fn disarm(&mut self) {
         self.ending = true;
+        self.disarm_firewalls();
         self.calm_at = self.calm_at.max(self.now);
         self.machines()
             .into_iter()

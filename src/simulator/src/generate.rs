@@ -4,6 +4,7 @@
 use crate::Scenario;
 use crate::container_faults::add_container_faults;
 use crate::launch_faults::add_launch_faults;
+use crate::links::add_link_faults;
 use crate::load::add_load;
 use crate::random::Random;
 
@@ -92,10 +93,13 @@ pub fn generate(seed: u64) -> Scenario {
         scenario,
         now,
     };
-    generator.steps();
+    let has_faults = generator.steps();
     add_load(&mut generator.scenario, &mut generator.random);
     add_container_faults(&mut generator.scenario, &mut generator.random);
     add_launch_faults(&mut generator.scenario, &mut generator.random);
+    if has_faults {
+        add_link_faults(&mut generator.scenario, &mut generator.random);
+    }
     generator.scenario.steps.sort_by_key(|(at, _)| *at);
     generator.scenario
 }
@@ -117,7 +121,8 @@ fn framework(random: &mut Random, number: u64) -> String {
 }
 
 impl Generator {
-    fn steps(&mut self) {
+    /// Returns whether the scenario may have faults.
+    fn steps(&mut self) -> bool {
         let faults: Vec<_> = (0..=self.random.below(4))
             .map(|_| self.random.pick(FAULTS))
             .collect();
@@ -139,6 +144,7 @@ impl Generator {
                 .pick(&[self.latency * 4, self.latency * 12, 1500, 1500, 12_000]);
             self.now += self.random.below(gap);
         }
+        has_faults
     }
 
     fn add(&mut self, delay: u64, command: &str) {

@@ -8,7 +8,7 @@ const FORMS: &[(&str, &str, &str)] = &[
     (
         "cluster",
         "",
-        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE cleanup=N recovery=N cost=N hooks=N agent-hooks adaptive gc recontend empty-log auth pings-wait-for-core kills-are-not-recorded recovery-awaits-cleanup launches-ignore-orphans launches-ignore-holders kills-are-forgotten executors-are-not-adopted",
+        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE cleanup=N recovery=N cost=N hooks=N agent-hooks adaptive gc recontend empty-log auth backoff anonymous successors-inherit-links exits-are-repeated shutdowns-reach-successors pings-wait-for-core kills-are-not-recorded recovery-awaits-cleanup launches-ignore-orphans launches-ignore-holders kills-are-forgotten executors-are-not-adopted",
     ),
     (
         "framework",
@@ -40,7 +40,9 @@ const FORMS: &[(&str, &str, &str)] = &[
     ("partition", "X X", "for=N reset"),
     ("delay", "X X", "by=N for=N"),
     ("isolate", "X", "for=N reset"),
-    ("pause|reboot|expire", "X", "for=N"),
+    ("forget", "X X", "answers"),
+    ("pause|expire", "X", "for=N"),
+    ("reboot", "X", "for=N silent empty"),
     ("crash", "X", "for=N after=N"),
     ("full-disk", "DAEMON", "for=N"),
     ("replace", "M", "for=N"),

@@ -14,7 +14,7 @@
 //! | part | modules |
 //! |---|---|
 //! | scenarios | `scenario` (text form), `generate`, `load`, `launch_faults` and `container_faults` (from a seed), `shrink`, `steps` (what each line does) |
-//! | time and transport | `world`, `network`, `zookeeper`, `faults` |
+//! | time and transport | `world`, `network`, `links`, `zookeeper`, `faults` |
 //! | hosts of the cores | `masters` (with `core_loop`, `pulse` and `outlets`), `replicas`, `agents`, `containerizer`, `executors`, `schedulers` |
 //! | models | `agent_hooks`, `authentication`, `disk`, `containers`, `custom_executor`, `frameworks`, `hooks`, `operator` |
 //! | invariants | `history` (registry writes), `checks` (the cluster's state), `harm`, `membership` and `causes` (nothing is lost without a cause), `orders` (kills take effect), `guesses` (forgotten executors), `ending` (after the faults) |
@@ -41,6 +41,7 @@ mod harm;
 mod history;
 mod hooks;
 mod launch_faults;
+mod links;
 mod load;
 mod masters;
 mod membership;

@@ -1,14 +1,17 @@
 //! TCP as libprocess uses it: one ordered connection for each direction between two machines.
 //!
 //! A partition holds packets back. They are lost if the connection is reset, and a sender that has linked to its peer is then
-//! told. Nobody is told of those that are lost when a stalled connection is replaced.
+//! told. [`crate::links`] decides when libprocess messages are written.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
+use std::rc::Rc;
 
 use bytes::Bytes;
+use libprocess::link::Resend;
 
 use crate::Tracing;
+use crate::links::{Sender, Socket};
 use crate::world::{Action, MILLISECOND, Node, World};
 
 /// Who is told when a connection breaks.
@@ -26,9 +29,12 @@ pub enum Link {
 
 #[derive(Default)]
 pub struct Connection {
-    /// Packets with their times of arrival, and what a renewal of the link does to them.
-    packets: VecDeque<(u64, OnRenewal, Action)>,
-    links: BTreeSet<Link>,
+    /// Packets with their times of arrival. Those of a link have its socket.
+    packets: VecDeque<(u64, Option<Rc<Socket>>, Action)>,
+    pub links: BTreeSet<Link>,
+    pub sender: Option<Sender>,
+    /// The sender has reset the connection, and dials until a new one works.
+    pub ignores_refusals: bool,
     /// The life of the process that accepted the connection.
     peer: Option<u64>,
     pub blocked_until: u64,
@@ -39,32 +45,12 @@ pub struct Connection {
 }
 
 /// A libprocess message.
+#[derive(Clone)]
 pub struct Message {
     pub from: String,
     pub to: String,
     pub name: String,
     pub body: Bytes,
-}
-
-/// Mirrors `libprocess/src/outbound/resend.rs`.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum OnRenewal {
-    Arrives,
-    IsLost,
-    KeepsConnection,
-}
-
-impl OnRenewal {
-    fn of(message: &Message) -> Self {
-        match message.name.trim_start_matches("mesos.internal.") {
-            "PingSlaveMessage"
-            | "PongSlaveMessage"
-            | "StatusUpdateMessage"
-            | "StatusUpdateAcknowledgementMessage" => Self::Arrives,
-            "ApplyOperationMessage" => Self::KeepsConnection,
-            _ => Self::IsLost,
-        }
-    }
 }
 
 /// Executors use their number as their port, above this one.
@@ -105,14 +91,22 @@ impl World {
 
     /// Runs `arrive` in the receiver, unless the packet is lost.
     pub fn transmit(&mut self, from: Node, to: Node, arrive: impl FnOnce(&mut World) + 'static) {
+        self.put_on_wire(from, to, None, Box::new(arrive));
+    }
+
+    pub fn put_on_wire(
+        &mut self,
+        from: Node,
+        to: Node,
+        socket: Option<Rc<Socket>>,
+        arrive: Action,
+    ) {
         let (now, latency) = (self.now, self.chance(from, to.slot(), self.latency));
         let connection = self.connection(from, to);
         let (extra, until) = connection.delay;
         let previous = connection.packets.back().map_or(0, |(at, ..)| *at);
         let at = previous.max(now + latency + if now < until { extra } else { 0 });
-        connection
-            .packets
-            .push_back((at, OnRenewal::Arrives, Box::new(arrive)));
+        connection.packets.push_back((at, socket, arrive));
         self.after(Node::Outside, at - now, move |world| {
             world.deliver_next(from, to)
         });
@@ -121,14 +115,31 @@ impl World {
     fn deliver_next(&mut self, from: Node, to: Node) {
         let (now, receiver) = (self.now, self.process(to).clone());
         let connection = self.connection(from, to);
-        let Some((at, ..)) = connection.packets.front() else {
+        let Some((at, socket, _)) = connection.packets.front() else {
             return;
         };
-        let due = connection.blocked_until.max(receiver.paused_until).max(*at);
+        let mut due = connection.blocked_until.max(receiver.paused_until).max(*at);
+        let is_blocked = connection.blocked_until > now;
+        let socket = socket.clone();
+        let is_for_predecessor = socket
+            .as_ref()
+            .is_some_and(|socket| socket.accepted_by != receiver.life);
+        let socket_in_use = socket.filter(|socket| self.is_in_use((from, to), socket));
+        if let Some(socket) = &socket_in_use {
+            if is_blocked {
+                self.lose_packet((from, to), socket);
+            }
+            due = due.max(self.recovers_at((from, to), socket));
+        }
         if due > now {
             return self.after(Node::Outside, due - now, move |world| {
                 world.deliver_next(from, to)
             });
+        }
+        let connection = self.connection(from, to);
+        if is_for_predecessor && socket_in_use.is_none() {
+            connection.packets.pop_front();
+            return;
         }
         if connection
             .reset_after
@@ -139,12 +150,10 @@ impl World {
             self.record_connection_fault(from, to, 0);
             return self.reset(from, to);
         }
-        let is_stale = connection.peer.is_some_and(|life| life != receiver.life);
-        if !receiver.up || is_stale {
-            // An idle connection to a machine that lost power breaks only when it is next used, however late that is.
-            if is_stale && matches!(to, Node::Agent(_)) {
-                self.record_fault(to, 0);
-            }
+        if is_for_predecessor || connection.peer.is_some_and(|life| life != receiver.life) {
+            return self.reset_stale(from, to);
+        }
+        if !receiver.up {
             return self.reset(from, to);
         }
         connection.reset_after = connection.reset_after.map(|count| count - 1);
@@ -154,9 +163,38 @@ impl World {
         }
     }
 
+    /// An idle connection to a machine that lost power breaks only when it is next used, however late that is.
+    pub fn reset_stale(&mut self, from: Node, to: Node) {
+        if matches!(to, Node::Agent(_)) {
+            self.record_fault(to, 0);
+        }
+        self.reset(from, to);
+    }
+
+    /// Drops the packets of a replaced socket.
+    pub fn switch_socket(&mut self, from: Node, to: Node, old: &Rc<Socket>, fresh: &Socket) {
+        let connection = self.connection(from, to);
+        connection.peer = Some(fresh.accepted_by);
+        connection.packets.retain(|(_, socket, _)| {
+            socket
+                .as_ref()
+                .is_none_or(|socket| !Rc::ptr_eq(socket, old))
+        });
+        self.end_backoff(from, to);
+    }
+
+    /// The remaining packets no longer wait for a socket's next retransmission.
+    fn end_backoff(&mut self, from: Node, to: Node) {
+        for _ in 0..self.connection(from, to).packets.len() {
+            self.after(Node::Outside, 0, move |world| world.deliver_next(from, to));
+        }
+    }
+
     pub fn send(&mut self, from: Node, message: Message) {
         let to = node_of(&message.to);
-        let on_renewal = OnRenewal::of(&message);
+        let sender = message.from.split('@').next().unwrap_or_default();
+        let rule = Resend::of(sender, &message.name, &message.body);
+        let name = message.name.clone();
         let arrive = move |world: &mut World| {
             if !message.name.ends_with("ngSlaveMessage") {
                 world.note(Tracing::Everything, to, || {
@@ -166,19 +204,14 @@ impl World {
             match to {
                 Node::Master(master) => world.master_receives(master, &message),
                 Node::Agent(agent) => world.agent_receives(agent, &message),
-                Node::Framework(_) => world.driver_receives(to, message),
+                Node::Framework(_) => world.driver_receives(to, message.clone()),
                 Node::Executor(executor) => world.custom_executor_receives(executor, &message),
                 Node::Outside => {}
             }
         };
         match (from, to) {
             (Node::Executor(_), _) | (_, Node::Executor(_)) => self.after(to, MILLISECOND, arrive),
-            _ => {
-                self.transmit(from, to, arrive);
-                if let Some(packet) = self.connection(from, to).packets.back_mut() {
-                    packet.1 = on_renewal;
-                }
-            }
+            _ => self.send_on_link((from, to), name, rule, Box::new(arrive)),
         }
     }
 
@@ -189,50 +222,30 @@ impl World {
                 links.insert(link.clone());
             }
         }
-        if matches!(
-            (from, to),
-            (Node::Master(_), Node::Agent(_)) | (Node::Agent(_), Node::Master(_))
-        ) && self.connection(from, to).links.contains(&link)
-        {
-            self.renew(from, to);
-        }
-        if !matches!(to, Node::Executor(_)) && self.connection(from, to).links.insert(link) {
-            self.transmit(from, to, |_| {});
-        }
-    }
-
-    /// A repeated link gives up what was written before the sender noticed a partition that lasts long enough for a replacement.
-    fn renew(&mut self, from: Node, to: Node) {
-        let now = self.now;
-        let connection = self.connection(from, to);
-        let Some(&(first, ..)) = connection.packets.front() else {
+        if matches!(to, Node::Executor(_)) {
             return;
-        };
-        let packets = connection.packets.iter_mut();
-        let written: Vec<_> = packets
-            .take_while(|packet| packet.0 < first + 500 * MILLISECOND)
-            .collect();
-        if connection.blocked_until > now.max(first + 1500 * MILLISECOND)
-            && written
-                .iter()
-                .all(|packet| packet.1 != OnRenewal::KeepsConnection)
-        {
-            for packet in written
-                .into_iter()
-                .filter(|packet| packet.1 == OnRenewal::IsLost)
-            {
-                packet.2 = Box::new(|_| {});
-            }
+        }
+        let is_stream = matches!(link, Link::Stream(_));
+        if !self.connection(from, to).links.insert(link) {
+            return self.renew_link((from, to));
+        }
+        if is_stream {
+            self.transmit(from, to, |_| {});
+        } else if let Some(socket) = self.dial((from, to)) {
+            self.put_on_wire(from, to, Some(socket), Box::new(|_| {}));
         }
     }
 
     /// Ends a master's link. A reset drops the packets in flight, and the next packet opens a new connection.
     pub fn unlink(&mut self, from: Node, pid: String, reset: bool) {
+        let is_pending = self.has_unanswered((from, node_of(&pid)));
         let connection = self.connection(from, node_of(&pid));
         if connection.links.remove(&Link::Process(pid.clone())) {
             connection.links.insert(Link::Released(pid));
         }
-        if reset && !connection.packets.is_empty() {
+        if reset && is_pending {
+            connection.sender = None;
+            connection.ignores_refusals = !connection.links.is_empty();
             connection.packets.clear();
             connection.peer = None;
         }
@@ -242,6 +255,8 @@ impl World {
     pub fn reset(&mut self, from: Node, to: Node) {
         let connection = self.connection(from, to);
         let lost = connection.packets.drain(..).count();
+        connection.sender = None;
+        connection.ignores_refusals = false;
         connection.peer = None;
         let links = std::mem::take(&mut connection.links);
         if !links.is_empty() {
@@ -271,7 +286,7 @@ impl World {
         }
     }
 
-    fn link_broke(&mut self, node: Node, pid: &str) {
+    pub fn link_broke(&mut self, node: Node, pid: &str) {
         match (node, pid.parse()) {
             (Node::Master(master), Ok(pid)) => self.master_loses_link(master, pid),
             (Node::Agent(agent), _) => {
@@ -297,8 +312,11 @@ impl World {
     /// A process has ended. Its kernel closes its connections, unless the whole machine lost power.
     pub fn close_connections(&mut self, node: Node, power_cut: bool) {
         for peer in self.machines() {
+            self.end_backoff(node, peer);
             let outgoing = self.connection(node, peer);
             outgoing.links.clear();
+            outgoing.sender = None;
+            outgoing.ignores_refusals = false;
             outgoing.peer = None;
             if power_cut {
                 outgoing.packets.clear();

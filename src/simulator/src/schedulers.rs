@@ -126,6 +126,10 @@ impl World {
                         },
                     );
                 }
+                driver::Effect::Link(master) => {
+                    let master = master.to_string();
+                    self.link(node, node_of(&master), Link::Process(master));
+                }
                 driver::Effect::Authenticate(master, attempt, timeout) => {
                     self.authenticate(from.clone(), master.to_string(), attempt, timeout)
                 }

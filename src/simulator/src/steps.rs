@@ -17,6 +17,12 @@ pub const COUNTED: &[&str] = &[
     "crash between two effects",
     "lost unsynced writes",
     "reboot",
+    "silent reboot",
+    "reused address",
+    "forgotten connection",
+    "replaced connection",
+    "copy of a message skipped",
+    "other process at a peer's address",
     "write to a full disk (master)",
     "write to a full disk (agent)",
     "master with a new disk",
@@ -130,6 +136,7 @@ impl World {
             ("reset" | "partition" | "delay", _) => {
                 self.connection_fault(&step, node, self.node(step.at(2)))
             }
+            ("forget", _) => self.forget_connection(&step, (node, self.node(step.at(2)))),
             ("isolate" | "pause" | "crash" | "reboot" | "replace" | "full-disk" | "expire", _) => {
                 self.node_fault(&step, node)
             }

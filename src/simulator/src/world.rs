@@ -69,6 +69,8 @@ pub struct Process {
     pub up: bool,
     /// Changes at every start and stop, which cancels what was scheduled before.
     pub life: u64,
+    /// When that was.
+    pub since: u64,
     pub paused_until: u64,
     /// A planned crash: the effects that are still carried out, and how long the process then stays down.
     pub crash_after: Option<(u64, u64)>,
@@ -167,9 +169,11 @@ impl World {
     }
 
     pub fn set_up(&mut self, node: Node, up: bool) {
+        let since = self.now;
         let process = self.process(node);
         *process = Process {
             up,
+            since,
             life: process.life + 1,
             ..Process::default()
         };

@@ -1,0 +1,111 @@
+//! The invariants of links. They use the simulator's own record of messages and processes, not the links' numbers.
+
+use std::cell::Cell;
+
+use super::{Ends, Envelope, Socket};
+use crate::world::{SECOND, World};
+
+const DISCONNECTION: &str = "another process at a peer's address is a disconnection";
+const NO_INHERITANCE: &str = "no process gets its predecessor's messages";
+const ONCE: &str = "no message takes effect twice or out of order";
+const NO_LOSS: &str = "an unbroken link loses no message";
+const SURVIVAL: &str = "no partition or pause breaks a link";
+const RECOVERY: &str = "a link works within 5 seconds of a repair";
+
+/// What docs/operate/connections.md allows to arrive twice at a peer without a session.
+const REPEATABLE: [&str; 10] = [
+    "PingSlaveMessage",
+    "PongSlaveMessage",
+    "StatusUpdateMessage",
+    "StatusUpdateAcknowledgementMessage",
+    "RescindResourceOfferMessage",
+    "ResourceOffersMessage",
+    "LostSlaveMessage",
+    "FrameworkErrorMessage",
+    "UpdateSlaveMessage",
+    "UpdateOperationStatusMessage",
+];
+
+/// What one link has delivered.
+#[derive(Default)]
+pub(super) struct Deliveries {
+    /// The life of the first receiver.
+    receiver: Cell<Option<u64>>,
+    last_serial: Cell<u64>,
+    /// The last message that was written before a replacement without a session.
+    in_doubt_through: Cell<u64>,
+}
+
+impl World {
+    pub(super) fn check_delivery(
+        &mut self,
+        (from, to): Ends,
+        socket: &Socket,
+        envelope: &Envelope,
+    ) {
+        let Envelope {
+            name,
+            serial,
+            deliveries,
+            ..
+        } = envelope;
+        let detail = || format!("{name} from {from} to {to}");
+        let receiver = self.process(to).clone();
+        let is_successor = match deliveries.receiver.replace(Some(receiver.life)) {
+            Some(life) => life != receiver.life,
+            // At first contact, a sender cannot notice a restart within a second and a round trip.
+            None => receiver.since > envelope.queued_at + SECOND + (self.now - socket.opened_at),
+        };
+        if is_successor && !self.cluster.has("anonymous") {
+            self.violate(NO_INHERITANCE, detail());
+        }
+        let last = deliveries.last_serial.get();
+        let in_doubt_through = deliveries.in_doubt_through.get();
+        let may_repeat =
+            *serial <= in_doubt_through && REPEATABLE.iter().any(|kind| name.ends_with(kind));
+        if *serial <= last && !may_repeat {
+            self.violate(ONCE, detail());
+        }
+        if *serial > last.max(in_doubt_through) + 1 {
+            self.violate(NO_LOSS, format!("before {}", detail()));
+        }
+        deliveries.last_serial.set(last.max(*serial));
+    }
+
+    pub(super) fn check_replacement(&mut self, ends: Ends, fresh: &Socket, has_session: bool) {
+        let sender = self.sender(ends).expect("it has probed");
+        let deliveries = &sender.deliveries;
+        if !has_session {
+            deliveries
+                .in_doubt_through
+                .set(sender.queued - sender.waiting.len() as u64);
+        }
+        let is_successor = deliveries
+            .receiver
+            .get()
+            .is_some_and(|life| life != fresh.accepted_by);
+        if is_successor && !self.cluster.has("anonymous") {
+            self.violate(
+                DISCONNECTION,
+                format!("{} keeps its link to {}", ends.0, ends.1),
+            );
+        }
+    }
+
+    /// Called when a link breaks itself, which ends tasks without checkpointing.
+    pub(super) fn check_break(&mut self, ends: Ends) {
+        let started_at = self.process(ends.1).since;
+        if self
+            .sender(ends)
+            .is_some_and(|sender| started_at < sender.dialed_at)
+        {
+            self.violate(SURVIVAL, format!("{} gives up {}", ends.0, ends.1));
+        }
+    }
+
+    pub(super) fn check_stall(&mut self, (from, to): Ends, replaceable_for: u64) {
+        if replaceable_for > 5 * SECOND + 4 * self.latency {
+            self.violate(RECOVERY, format!("from {from} to {to}"));
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Links survive stalls and notice successors, and generated seeds find the defects of release 0.5.0.
+
+use simulator::{Outcome, Tracing, generate, run};
+
+fn passing(text: &str) -> Outcome {
+    let outcome = run(&text.parse().expect("a scenario"), Tracing::Summary);
+    assert!(outcome.violation.is_none(), "{}", outcome.trace.join("\n"));
+    outcome
+}
+
+/// To save time, only the seeds that have all these words are run.
+fn assert_seeds_find(defect: &str, words: &[&str], invariant: &str) {
+    let finds = |seed: &u64| {
+        let text = generate(*seed).to_string();
+        let defective = text.replacen("cluster", &format!("cluster {defect}"), 1);
+        let violation = || run(&defective.parse().expect("a scenario"), Tracing::Off).violation;
+        words.iter().all(|word| text.contains(word))
+            && violation().is_some_and(|violation| violation.invariant == invariant)
+    };
+    let seed = (0..3000).find(finds).expect("a seed finds the defect");
+    println!("seed {seed} finds {defect}");
+    passing(&generate(seed).to_string());
+}
+
+#[test]
+fn seeds_find_a_link_that_outlives_a_reboot() {
+    assert_seeds_find(
+        "successors-inherit-links",
+        &["silent"],
+        "another process at a peer's address is a disconnection",
+    );
+}
+
+#[test]
+fn seeds_find_a_repeated_exit_message() {
+    assert_seeds_find(
+        "exits-are-repeated",
+        &["answers"],
+        "no message takes effect twice or out of order",
+    );
+}
+
+#[test]
+fn seeds_find_a_shutdown_that_reaches_a_successor() {
+    assert_seeds_find(
+        "shutdowns-reach-successors",
+        &["silent", "gone"],
+        "no process gets its predecessor's messages",
+    );
+}
+
+const SERVICE: &str = "framework f0 v0 role=a\n1000 launch f0 a0 t0 command";
+
+#[test]
+fn calls_on_forgotten_connections_take_effect_and_end_no_task() {
+    for ends in ["leader a0", "a0 leader", "leader f0", "f0 leader"] {
+        for loss in ["", "answers"] {
+            let outcome = passing(&format!(
+                "cluster backoff\n{SERVICE}\n9000 forget {ends} {loss}\n9001 convert f0 a0\n9002 launch f0 a0 t1 command\n40000 reconcile f0"
+            ));
+            assert_eq!(outcome.counts["replaced connection"], 1, "{ends} {loss}");
+            // The third is the launch at the end of every run.
+            assert_eq!(outcome.counts["command task"], 3, "{ends} {loss}");
+            assert!(!outcome.counts.contains_key("TASK_LOST"), "{ends} {loss}");
+        }
+    }
+}
+
+#[test]
+fn a_silent_reboot_disconnects_an_agent_that_cannot_register() {
+    for peers in ["", "anonymous"] {
+        let outcome = passing(&format!(
+            "cluster backoff {peers}\n{SERVICE}\n15000 reboot a0 for=9500 silent\n15001 partition a0 leader for=30000"
+        ));
+        let broke = outcome
+            .trace
+            .iter()
+            .find(|line| line.contains("loses its connection to a0"));
+        let time = broke.and_then(|line| line.split_whitespace().next());
+        let seconds: f64 = time.expect("a broken link").parse().expect("a time");
+        assert!(seconds < 32.0, "{}", outcome.trace.join("\n"));
+        assert_eq!(
+            outcome.counts.contains_key("replaced connection"),
+            peers == "anonymous"
+        );
+    }
+}
