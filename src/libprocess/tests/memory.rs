@@ -31,22 +31,14 @@ async fn a_peer_that_never_reads_its_answers_is_still_heard_and_gets_them_all_la
     soon(reader).await.unwrap();
     let grown = resident().saturating_sub(before);
     assert!(grown < 64 << 20, "memory grew by {grown} bytes");
-    // All answers come, and whole.
-    let mut left = COUNT * one_answer(&node).await;
+    // All answers come, and whole. Each has four lines, and the first also has the greeting.
+    let mut left = COUNT * 4 + 1;
     let mut buffer = vec![0; 1 << 20];
     while left > 0 {
         let count = soon(peer.stream.read(&mut buffer)).await.unwrap();
-        assert!(count > 0, "{left} bytes of answers are missing");
-        left -= count;
+        assert!(count > 0, "{left} lines of answers are missing");
+        left -= memchr::memchr_iter(b'\n', &buffer[..count]).count();
     }
-}
-
-/// The length of one 202.
-async fn one_answer(node: &Node) -> usize {
-    let mut peer = Raw::connect(node).await;
-    peer.say(post(FROM, "p", "m", b"")).await;
-    peer.statuses(1).await;
-    peer.seen.len()
 }
 
 #[tokio::test]

@@ -101,7 +101,7 @@ async fn ours() -> Node {
 }
 
 /// Everything that is answered to these bytes before so many answers are whole, with sorted headers
-/// and without dates.
+/// and without dates and greetings.
 async fn said(address: SocketAddr, bytes: &str, answers: usize) -> Vec<String> {
     let mut peer = Raw { stream: TcpStream::connect(address).await.unwrap(), seen: Vec::new() };
     peer.say(bytes).await;
@@ -117,7 +117,7 @@ async fn said(address: SocketAddr, bytes: &str, answers: usize) -> Vec<String> {
 
 fn normal(answer: &str) -> String {
     let (head, body) = answer.split_once("\r\n\r\n").unwrap_or((answer, ""));
-    let mut lines: Vec<&str> = head.lines().filter(|line| !line.starts_with("Date: ")).collect();
+    let mut lines: Vec<&str> = head.lines().filter(|line| !line.starts_with("Date: ") && !line.starts_with("Libprocess-Link: ")).collect();
     lines.get_mut(1..).unwrap_or_default().sort_unstable();
     format!("{}\n\n{body}", lines.join("\n"))
 }
