@@ -158,6 +158,12 @@ impl Link {
         self.stall.is_none() && !self.is_identifying
     }
 
+    /// Whether to probe although the peer is no longer linked. A process at its address wants to register, and the greeting
+    /// will show which. Other removed peers must not use up the attempts that registered ones need.
+    pub fn probes_removed_peer(&self) -> bool {
+        self.is_renewed && self.peer != Peer::Anonymous
+    }
+
     pub fn awaits_answer(&self) -> bool {
         !self.unanswered.is_empty() || self.opening_probe.is_some()
     }

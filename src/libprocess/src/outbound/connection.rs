@@ -172,7 +172,9 @@ impl Connection {
                     next_check = (check != Check::Idle).then(|| Instant::now() + CHECK_INTERVAL);
                     if let Check::Probe(position) = check {
                         let node = Arc::clone(node);
-                        attempt = Some(Box::pin(async move { dial::probe(&node, address, position).await }) as Attempt);
+                        let even_if_removed = self.link.probes_removed_peer();
+                        let probe = async move { dial::probe(&node, address, position, even_if_removed).await };
+                        attempt = Some(Box::pin(probe) as Attempt);
                     }
                 }
                 probed = outcome(&mut attempt) => {

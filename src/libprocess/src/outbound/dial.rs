@@ -96,11 +96,15 @@ pub(super) async fn probe(
     node: &NodeInner,
     address: Address,
     position: Option<Position>,
+    even_if_removed: bool,
 ) -> Option<Probed> {
-    let processes = node.outbound.linked_processes(address);
-    // Removed peers must not use up the attempts that registered ones need.
-    if processes.is_empty() {
-        return None;
+    let mut processes = node.outbound.linked_processes(address);
+    let is_removed = processes.is_empty();
+    if is_removed {
+        if !even_if_removed {
+            return None;
+        }
+        processes.push(PROBE.to_owned());
     }
     let socket = attempt(node, address).await?;
     let exchange = async {
@@ -128,7 +132,12 @@ pub(super) async fn probe(
                 .filter(|count| *count > 0)?;
             responses.scan(&bytes, |success, greeting| {
                 answers += 1;
-                reply.accepted &= success;
+                // No process has the name that the probe of a removed peer uses.
+                reply.accepted &= if is_removed {
+                    greeting.is_some()
+                } else {
+                    success
+                };
                 reply.greeting = reply.greeting.or(greeting);
             });
         }

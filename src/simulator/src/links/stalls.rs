@@ -117,13 +117,18 @@ impl World {
 
     fn can_probe(&mut self, (from, to): Ends) -> bool {
         let now = self.now;
+        let even_if_removed = self
+            .open_link((from, to))
+            .is_some_and(|open| open.link.probes_removed_peer());
         let receiver = self.process(to).clone();
         let connection = self.connection(from, to);
         let is_linked = connection
             .links
             .iter()
             .any(|link| matches!(link, Link::Process(_)));
-        is_linked && receiver.up && connection.blocked_until.max(receiver.paused_until) <= now
+        (is_linked || even_if_removed)
+            && receiver.up
+            && connection.blocked_until.max(receiver.paused_until) <= now
     }
 
     fn end_probe(&mut self, ends: Ends, stalled: &Rc<Socket>, position: Option<Position>) {
