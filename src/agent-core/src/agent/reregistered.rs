@@ -20,6 +20,10 @@ impl Agent {
             return;
         }
         let id = SlaveId::from(&message.slave_id);
+        if self.id.is_none() {
+            warning!(self, [from], "Ignoring re-registration message for {id}, an earlier agent at this address");
+            return;
+        }
         if self.id.as_ref() != Some(&id) {
             let expected = self.slave_id();
             self.exit(1, format!("Re-registered but got wrong id: {id} (expected: {expected}). Committing suicide"));
