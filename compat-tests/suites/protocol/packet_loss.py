@@ -13,11 +13,13 @@ import time
 
 import pytest
 
-from harness import bindings, http
+from harness import bindings, http, messages
 from harness.long import long
+from harness.takeover import RELEASED
+from harness.tasks import command_task
 from harness.waiting import eventually, never
 from harness.zookeeper import closing, nodes
-from suites.protocol.support.lossy_cluster import DEADLINE, LossyCluster, block, connections, forget_connections, partition, repair
+from suites.protocol.support.lossy_cluster import DEADLINE, LossyCluster, block, connections, drop_answers, forget_connections, partition, repair
 from suites.protocol.support.routed_cluster import MASTER_FLAGS, RoutedCluster
 from suites.protocol.support.topology import network  # noqa: F401
 
@@ -29,6 +31,7 @@ pytestmark = [
 
 IMPATIENT = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": 3}
 PATIENT = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": 100}
+REPLACED = "Replacing the stalled connection"
 PEERS = ["", "master", "agent", "driver"]
 
 
@@ -69,6 +72,87 @@ def test_forgotten_connections_between_master_and_agent_are_replaced_without_a_d
     cluster.run("new")
     cluster.check_service()
     assert cluster.metric("messages_reregister_slave") == 0
+
+
+@pytest.mark.parametrize("tls", [False, pytest.param(True, marks=long)])
+def test_launches_and_reservations_in_doubt_take_effect_once(start, tls):
+    cluster = start(tls=tls, **PATIENT)
+    lose_launch(cluster)
+    lose_acknowledgements(cluster)
+    reserved = messages.scalar("mem", 1.0, reservations=[{"type": "DYNAMIC", "role": "web"}])
+    call = {"type": "RESERVE_RESOURCES", "reserve_resources": {"agent_id": {"value": cluster.agent.state()["id"]}, "resources": [reserved]}}
+    forget_connections(cluster.master, cluster.agent)
+    assert http.post_json(cluster.master.address, "/api/v1", call).status == 202
+    assert eventually(lambda: cluster.agent.state()["reserved_resources"], what="the reservation")["web"]["mem"] == 1
+    cluster.check_service()
+    assert cluster.metric("messages_reregister_slave") == 0
+
+
+@pytest.mark.parametrize(
+    ("apache", "fault"),
+    [("", drop_answers), pytest.param("master", drop_answers, marks=long), pytest.param("master", forget_connections, marks=long)],
+)
+def test_an_executor_whose_exit_is_in_doubt_is_released_and_not_reported_twice(start, apache, fault):
+    cluster = start(apache, agent_ping_timeout="30secs")
+    offer, running = cluster.offer(), cluster.directory / "running"
+    task = command_task("task", offer, f"touch {running}; while [ -e {running} ]; do sleep 0.1; done")
+    task["executor"] = {"executor_id": {"value": "custom"}, "command": task.pop("command")}
+    cluster.driver.launch([offer], [task], filters={"refuse_seconds": 0})
+    eventually(running.exists, what="the executor runs")
+    fault(cluster.agent, cluster.master)
+    running.unlink()
+    eventually(lambda: REPLACED in cluster.agent.log(), DEADLINE, "the connection is replaced", interval=0.5)
+    eventually(lambda: not http.get_json(cluster.master.address, "/frameworks")["frameworks"][0]["executors"], DEADLINE, "its release", interval=0.5)
+    cluster.run("new")
+    cluster.check_service()
+    assert cluster.metric("messages_exited_executor") <= 1
+
+
+def cut_power(cluster):
+    """The agent ends, and its machine sends nothing on the master's connection."""
+    forget_connections(cluster.master, cluster.agent)
+    cluster.agent.kill()
+
+
+@pytest.mark.parametrize("apache", ["", pytest.param("agent", marks=long)])
+def test_a_successor_that_answers_pings_and_cannot_register_does_not_hide_dead_tasks(start, apache):
+    cluster = start(apache, **PATIENT)
+    cut_power(cluster)
+    cluster.spawn_agent(cluster.agent.machine, f"{cluster.master.machine.address}:1")
+    if apache:
+        eventually(lambda: REPLACED in cluster.master.log(), 60, "the connection is replaced")
+        repair(cluster.master.machine, cluster.agent.machine)
+    assert cluster.driver.update("service", "TASK_LOST", seconds=60)["reason"] == "REASON_SLAVE_DISCONNECTED"
+
+
+def test_a_new_agent_does_not_get_the_shutdown_of_its_predecessor(start):
+    cluster = start(**PATIENT)
+    call = {"type": "MARK_AGENT_GONE", "mark_agent_gone": {"agent_id": {"value": cluster.agent.state()["id"]}}}
+    cut_power(cluster)
+    assert http.post_json(cluster.master.address, "/api/v1", call).status == 200
+    cluster.start_agent(cluster.agent.machine)
+    cluster.run("new")
+    assert "asked to shut down" not in cluster.agent.log()
+
+
+@long
+def test_a_link_continues_from_another_source_address(start):
+    """As when a NAT gateway fails over."""
+    cluster = start(**PATIENT)
+    cluster.master.machine.send_from(cluster.master.machine.source)
+    lose_acknowledgements(cluster)
+    cluster.check_service()
+
+
+@long
+@pytest.mark.skipif(not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/compat sets it")
+@pytest.mark.parametrize("released", ["master", "agent"])
+def test_connections_to_and_from_the_last_release_are_replaced(start, released):
+    cluster = start(released=released, **PATIENT)
+    replace_idle(cluster, "master", "agent")
+    forget_connections(cluster.agent, cluster.master)
+    cluster.run("later")
+    cluster.check_service()
 
 
 def test_a_launch_that_is_stuck_when_its_agent_becomes_unreachable_never_arrives(start):
@@ -157,25 +241,25 @@ def replace_idle(cluster, source, to):
         cluster.driver.call("reviveOffers")
     else:
         cluster.driver.call("declineOffer", offer=offer, filters={"refuse_seconds": 0})
-    eventually(lambda: old.isdisjoint(connections(*ends)), 60, "the connection is replaced", interval=1)
+    eventually(lambda: connections(*ends).keys() - old, 60, "the connection is replaced", interval=1)
     cluster.run("new")
     assert cluster.metric("slave_unreachable_completed") == 0
 
 
 def lose_launch(cluster):
-    """The agent's ping timeout comes before the master's, and its reregistration shows that the launch is lost."""
+    """Our agent gets the launch. An Apache agent's ping timeout comes before the master's, and its reregistration shows that the launch is lost."""
     cluster.offer()
     forget_connections(cluster.master, cluster.agent)
     cluster.launch("lost")
-    cluster.driver.update("lost", "TASK_DROPPED", seconds=DEADLINE)
-    cluster.run("new")
+    cluster.driver.update("lost", "TASK_RUNNING" if cluster.builds["agent"] == "ours" else "TASK_DROPPED", seconds=DEADLINE)
+    cluster.run("next")
 
 
 def lose_acknowledgements(cluster):
     """The launch arrives, which the master cannot know."""
     cluster.offer()
     [port] = connections(cluster.master, cluster.agent)
-    block(cluster.agent.machine, cluster.master.machine, f"--dport {port} -j DROP")
+    drop_answers(cluster.master, cluster.agent)
     cluster.run("once")
     eventually(lambda: port not in connections(cluster.master, cluster.agent), DEADLINE, "the connection is replaced", interval=1)
     cluster.run("new")

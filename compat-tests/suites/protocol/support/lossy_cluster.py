@@ -10,6 +10,7 @@ from typing import Any
 from harness import bindings, http
 from harness.cluster import ORACLE, REPOSITORY, Cluster, OracleMaster, OurMaster, oracle_environment, plain_environment
 from harness.driver import Driver, Scheduler
+from harness.takeover import RELEASED, ReleasedAgent
 from harness.tasks import command_task
 from harness.waiting import eventually
 from harness.zookeeper import AGENTS
@@ -49,6 +50,12 @@ def forget_connections(source: Any, to: Any) -> None:
         block(to.machine, source.machine, f"--dport {port} -j DROP")
 
 
+def drop_answers(source: Any, to: Any) -> None:
+    """The messages on the present connections arrive, which their sender cannot know."""
+    for port in eventually(lambda: connections(source, to), what="a connection"):
+        block(to.machine, source.machine, f"--dport {port} -j DROP")
+
+
 def tls_environment(directory: pathlib.Path) -> dict[str, str]:
     """Daemons encrypt their connections to each other, and still serve the tests without TLS."""
     key, certificate = str(directory / "key.pem"), str(directory / "certificate.pem")
@@ -56,6 +63,10 @@ def tls_environment(directory: pathlib.Path) -> dict[str, str]:
     subprocess.run([*command, "-keyout", key, "-out", certificate], check=True, capture_output=True)
     settings = {"ENABLED": "true", "SUPPORT_DOWNGRADE": "true", "KEY_FILE": key, "CERT_FILE": certificate}
     return {f"LIBPROCESS_SSL_{name}": value for name, value in settings.items()}
+
+
+class ReleasedMaster(OurMaster):
+    program = RELEASED / "mesos-master"
 
 
 class FragileDriver(Driver):
@@ -75,15 +86,20 @@ class FragileDriver(Driver):
 
 class LossyCluster:
     """A master, an agent and a driver, with the running task `service`. The parts named in `apache` are those of 1.11.0.
-    A cluster without such parts requires authentication."""
+    A cluster without such parts requires authentication. `released` names a daemon of the last release."""
 
-    def __init__(self, stack: contextlib.ExitStack, daemons: Callable[[Any], Any], apache: str = "", tls: bool = False, **master_flags: Any) -> None:
+    def __init__(
+        self, stack: contextlib.ExitStack, daemons: Callable[[Any], Any], apache: str = "", tls: bool = False, released: str = "", **master_flags: Any
+    ) -> None:
         self.network, self.daemons = Network(stack, with_zookeeper=False), daemons
         self.builds = {part: "upstream" if part in apache else "ours" for part in PORTS}
+        if released:
+            self.builds[released] = "released"
         self.used: set[str] = set()
         self.agent_flags: dict[str, Any] = {"resources": Cluster.RESOURCES}
         flags = {"registry": "in_memory", "allocation_interval": "200ms"} | master_flags
-        self.master: Any = (OracleMaster if "master" in apache else OurMaster)(flags=flags, port=PORTS["master"])
+        masters: dict[str, Any] = {"ours": OurMaster, "upstream": OracleMaster, "released": ReleasedMaster}
+        self.master: Any = masters[self.builds["master"]](flags=flags, port=PORTS["master"])
         self.directory: pathlib.Path = self.master.directory
         self.environment = tls_environment(self.directory) if tls else {}
         if not apache:
@@ -106,9 +122,13 @@ class LossyCluster:
         return self.daemons(machine.place(daemon))
 
     def start_agent(self, machine: Machine) -> None:
-        agent = AGENTS[self.builds["agent"]](self.master.address, self.agent_flags, port=PORTS["agent"])
-        self.agent = self.place(agent, machine).start(wait=False)
+        self.spawn_agent(machine, self.master.address)
         self.agent.wait_registered(DEADLINE)
+
+    def spawn_agent(self, machine: Machine, master: str) -> None:
+        builds: dict[str, Any] = {**AGENTS, "released": ReleasedAgent}
+        agent = builds[self.builds["agent"]](master, self.agent_flags, port=PORTS["agent"])
+        self.agent = self.place(agent, machine).start(wait=False)
 
     def offer(self) -> Any:
         """An unused offer that the master still lists."""
