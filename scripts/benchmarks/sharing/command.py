@@ -30,7 +30,7 @@ def sharing() -> int:
     assert AGENTS >= 10, "the scenes need at least 10 agents"
     scenes, masters = selected("BENCH_SCENES", list(SCENES)), selected("BENCH_MASTERS", list(MASTERS))
     runs = [(scene, master, number, free_port(keep=True)) for master in masters for scene in scenes for number in range(SCENES[scene].runs)]
-    print(f"{len(runs)} runs of about a minute on {AGENTS} agents, up to {SIDE_BY_SIDE} at a time", flush=True)
+    print(f"{len(runs)} runs of one or two minutes on {AGENTS} agents, up to {SIDE_BY_SIDE} at a time", flush=True)
     with multiprocessing.get_context("fork").Pool(min(SIDE_BY_SIDE, len(runs)), maxtasksperchild=1) as pool:
         results: dict[tuple[str, str], list[Result]] = {}
         for (scene, master, _, _), result in zip(runs, pool.starmap(run, runs, chunksize=1), strict=True):

@@ -9,10 +9,12 @@ from typing import Any
 
 from ..masters import cpu
 from .cluster import AGENT_CPUS, MEM_PER_CPU, Cluster, Task, until
-from .teams import Blocking, Gang, Holder, Slow, Team
+from .teams import Blocking, Gang, Holder, Merger, Poller, Slow, Team
 
 #: Seconds for which a scene is measured.
 WINDOW = 40
+#: Seconds after which a subscription no longer counts as demand.
+QUIET = 70
 
 
 @dataclasses.dataclass
@@ -158,6 +160,27 @@ async def no_filters(cluster: Cluster) -> Result:
     return Result(f"{rate:.0f} offers/s, the master uses {100 * load:.1f} % of a core", 0 < rate <= 600 + len(cluster.agents))
 
 
+async def larger_tasks(cluster: Cluster, kind: type[Team], cpus: int, seconds: float = WINDOW, guarantee: int = 0, **habits: Any) -> Result:
+    """A team keeps the cluster full of tasks of one CPU. Another has been idle for long, and then gets larger ones."""
+    if guarantee:
+        cluster.set_quota("jobs", guarantees={"cpus": guarantee})
+    await Team(cluster, "batch", endless=10).subscribe()
+    team = await kind(cluster, "jobs", **habits).subscribe()
+    await asyncio.sleep(QUIET)
+    for _ in range(8):
+        await asyncio.sleep(cluster.about(4))
+        team.submit(cpus=cpus, seconds=5)
+    return await start_within(seconds, team.tasks)
+
+
+async def idle_poller(cluster: Cluster) -> Result:
+    batch = await Team(cluster, "batch", endless=10).subscribe()
+    await Poller(cluster, "idle", suppresses=False).subscribe()
+    await asyncio.sleep(QUIET + WINDOW)
+    used = batch.average_cpus(WINDOW) / cluster.cpus
+    return Result(f"{100 * used:.1f} % of the CPUs are busy", used >= 0.93, used)
+
+
 SCENES = {
     "weights": Scene(weights, "three busy teams are within 2 points of their weights 1:2:3"),
     "quota": Scene(quota, "a guarantee and a limit are reached exactly"),
@@ -185,4 +208,16 @@ SCENES = {
     "gang": Scene(gang, "a job that needs five agents at once starts within 40 s"),
     "holder": Scene(holder, "a framework that launches on held offers loses none beside 20 idle decliners"),
     "no_filters": Scene(no_filters, "40 decliners with refuse_seconds 0 get at most 600 offers/s, plus one for each agent"),
+    "poller_2": Scene(partial(larger_tasks, kind=Poller, cpus=2, suppresses=False), "tasks of 2 CPUs start within 40 s without a revive"),
+    "poller_4": Scene(partial(larger_tasks, kind=Poller, cpus=4, suppresses=False), "tasks of 4 CPUs start within 40 s without a revive"),
+    "merger": Scene(partial(larger_tasks, kind=Merger, cpus=2, suppresses=False), "a framework that holds offers starts tasks of 2 CPUs within 40 s"),
+    "guaranteed_merger": Scene(
+        partial(larger_tasks, kind=Merger, cpus=4, guarantee=16, suppresses=False),
+        "a framework that holds its guarantee in offers starts tasks of 4 CPUs within 40 s",
+    ),
+    "long_filters": Scene(
+        partial(larger_tasks, kind=Team, cpus=4, seconds=8, refuse_seconds=120),
+        "a framework that revives, and declines for 120 s, starts tasks of 4 CPUs within 8 s",
+    ),
+    "idle_poller": Scene(idle_poller, "93 % of the CPUs stay busy beside an idle framework that never suppresses"),
 }

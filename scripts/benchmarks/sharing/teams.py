@@ -139,6 +139,22 @@ class Holder(Team):
             self.launch([offer])
 
 
+class Poller(Team):
+    """Never revives, and looks at its queue when an offer arrives."""
+
+    def on_work(self) -> None:
+        pass
+
+
+class Merger(Holder):
+    """Returns two offers of one agent, so that the master merges them."""
+
+    def on_offers(self, offers: list[Any]) -> None:
+        counts = collections.Counter(offer.slave_id.value for offer in self.held.values())
+        self.decline([offer for offer in self.held.values() if counts[offer.slave_id.value] > 1])
+        super().on_offers([offer for offer in offers if offer.id.value in self.held])
+
+
 class Slow(Team):
     """Responds to each offer after 5 s, even if it was rescinded meanwhile."""
 

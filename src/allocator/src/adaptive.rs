@@ -4,6 +4,7 @@
 //! |---|---|
 //! | Freed and declined resources are offered at once, in *prompt* rounds | here |
 //! | Frameworks that keep declining are served last, in turn | [`habit`] |
+//! | Fragments add up for each framework in turn | [`turns`] |
 //! | Offers are rescinded for a framework that is waiting | [`reclaim`], [`backoff`] |
 //! | Headroom is kept on the emptiest agents | [`headroom`] |
 //! | Quota cuts offers from intact agents first, and full agents are listed first | `round` |
@@ -13,6 +14,7 @@ mod backoff;
 mod habit;
 mod headroom;
 mod reclaim;
+mod turns;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,9 +22,11 @@ use std::time::Duration;
 use resources::{ResourceQuantities, Resources};
 
 pub use reclaim::HeldOffer;
+pub(crate) use turns::Withheld;
 
 use self::habit::Habit;
 use self::headroom::Headroom;
+use self::turns::Turns;
 use crate::allocator::Allocator;
 use crate::ids::{AgentKey, FrameworkKey, RoleKey};
 use crate::{AgentId, FrameworkId};
@@ -47,13 +51,14 @@ pub enum Response<'a> {
 pub(crate) struct Adaptive {
     habits: BTreeMap<Client, Habit>,
     headroom: Headroom,
+    turns: Turns,
     /// The agents of the next prompt round.
     prompt: BTreeSet<AgentKey>,
     /// Who declined what is left of an agent in this interval. Prompt rounds pass them over, even if they set no filter.
     returned: BTreeMap<AgentKey, Vec<FrameworkKey>>,
     /// The agents on which a task has ended in this interval.
     freed: BTreeSet<AgentKey>,
-    /// For whom an agent's offers were rescinded in this interval, until it responds.
+    /// For whom an agent's offers were rescinded, or its fragments have added up, in this interval, until it responds.
     earmarked: BTreeMap<AgentKey, Client>,
     prompt_offers: usize,
     ended_tasks: usize,
@@ -110,6 +115,13 @@ impl Adaptive {
             |habit: &Habit| habit.has_backlog(self.now) || habit.place_at_end(resources).is_some();
         match self.earmarked.get(&agent) {
             Some(waiting) => *waiting != client,
+            // A client that holds its offers would split the agent again, so it gets it when the turn releases it.
+            None if self.turns.keeps(client, agent) => {
+                let is_busy = |habit: &Habit| {
+                    habit.has_backlog(self.now) || (is_prompt && habit.is_slow(self.now))
+                };
+                (is_prompt && has_declined()) || self.habits.get(&client).is_some_and(is_busy)
+            }
             None => is_prompt && (has_declined() || self.habits.get(&client).is_some_and(can_wait)),
         }
     }
@@ -161,6 +173,7 @@ impl Allocator {
             adaptive.returned.remove(agent);
             adaptive.freed.insert(*agent);
             adaptive.ended_tasks += 1;
+            self.add_to_turn(*agent);
         }
     }
 
@@ -205,6 +218,7 @@ impl Allocator {
         let Some(adaptive) = &mut self.adaptive else {
             return;
         };
+        let have_tasks_ended = !adaptive.freed.is_empty();
         adaptive.prompt.clear();
         adaptive.returned.clear();
         adaptive.freed.clear();
@@ -220,5 +234,6 @@ impl Allocator {
             role.inspect(|role| habit.begin_interval(role.sorter.is_active(*framework), now))
                 .is_some()
         });
+        self.advance_turns(have_tasks_ended);
     }
 }

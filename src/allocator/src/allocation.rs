@@ -99,6 +99,7 @@ impl Allocator {
         if !shortlist.has_open() && exempt.is_empty() {
             return held_back;
         }
+        pass.withheld = self.withheld_from_all(key);
         let ask = if self.changed.contains(&key) { Ask::Everyone } else { ask };
         let mut demoted = Vec::new();
         for role in self.role_order(pass).iter() {
@@ -147,10 +148,11 @@ impl Allocator {
             }
             pass.work += Work::matching(&usable);
             let client = (role_key, *framework);
-            if pass.round.trigger == Trigger::Prompt && self.saves_up_for(client, key, &usable) {
+            let is_kept = self.is_kept_for(client, key);
+            if !is_kept && pass.round.trigger == Trigger::Prompt && self.saves_up_for(client, key, &usable) {
                 return None;
             }
-            if let Some(place) = self.adaptive.as_ref().and_then(|adaptive| adaptive.place_at_end(client, &usable)) {
+            if let Some(place) = self.adaptive.as_ref().filter(|_| !is_kept).and_then(|adaptive| adaptive.place_at_end(client, &usable)) {
                 demoted.push((place, client));
             } else if self.offer_to(key, client, &usable, pass) {
                 available = self.supply(key, pass)?;
@@ -166,6 +168,14 @@ impl Allocator {
     /// Allocates what the current stage and the client's filters allow of `usable`. Returns whether that is anything.
     fn offer_to(&mut self, key: AgentKey, client: Client, usable: &Resources, pass: &mut Pass<'_>) -> bool {
         let (is_prompt, for_guarantee) = (pass.round.trigger == Trigger::Prompt, matches!(pass.round.stage(), Some(Stage::Guarantees(_))));
+        let withheld = pass.withheld.as_ref();
+        let rest = withheld.and_then(|withheld| Some(withheld.rest(usable, &self.roles.get(&client.0)?.name, pass.ledger.as_ref())));
+        let usable = rest.as_ref().unwrap_or(usable);
+        if let Some(withheld) = self.withheld_for(client, key, usable, pass.ledger.as_ref()) {
+            pass.withheld = Some(withheld);
+            // The others must be asked again when the turn is over.
+            self.changed.insert(key);
+        }
         let mut fulfilled = ResourceQuantities::new();
         let mut part = |usable: &Resources| {
             let Some(ledger) = &pass.ledger else { return Some(usable.clone()) };

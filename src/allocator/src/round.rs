@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use resources::Resources;
 
-use crate::adaptive::Adaptive;
+use crate::adaptive::{Adaptive, Withheld};
 use crate::allocation::{Allocation, offerable_to_role};
 use crate::allocator::{Allocator, Candidates};
 use crate::ids::{AgentKey, FrameworkKey, RoleKey};
@@ -115,6 +115,8 @@ pub(crate) struct Pass<'a> {
     pub(crate) minima: Minima,
     pub(crate) work: Work,
     limit: Work,
+    /// Of the agent that is being visited.
+    pub(crate) withheld: Option<Withheld>,
     pub(crate) made: Vec<(Place, Allocation)>,
 }
 
@@ -145,6 +147,7 @@ impl Pass<'_> {
             .get(self.round.visited)
             .filter(|_| self.work < self.limit)?;
         self.round.visited += 1;
+        self.withheld = None;
         self.work += Work::VISIT;
         Some(*next)
     }
@@ -286,6 +289,7 @@ impl Allocator {
             minima: Minima::of(self),
             work: Work::default(),
             limit,
+            withheld: None,
             made: Vec::new(),
         };
         while let Some(stage) = pass.round.stage() {

@@ -6,6 +6,7 @@ use resources::{ResourceQuantities, Resources};
 
 use super::backoff::{Backoff, Claims};
 use super::is_usable;
+use super::turns::LastTurns;
 use crate::ids::AgentKey;
 
 /// A client is served last once the offers that it declined were with it for this long in total.
@@ -32,7 +33,11 @@ pub(super) struct Habit {
     /// The time of the first offer after its latest response.
     unanswered: Option<Duration>,
     was_slow: bool,
+    pub(super) last_response: Duration,
     last_launch: Option<Duration>,
+    /// Whether it has left a usable offer unused since then.
+    has_declined: bool,
+    pub(super) turns: LastTurns,
     /// In how many intervals it has shown demand, beginning with that of its latest launch.
     demands: u32,
     pub(super) claims: Claims,
@@ -78,6 +83,7 @@ impl Habit {
         self.declines = Declines::default();
         self.offered = ResourceQuantities::new();
         self.has_new_demand = true;
+        self.turns.has_request = true;
     }
 
     pub(super) fn record_offer(&mut self, resources: &Resources, number: u64, now: Duration) {
@@ -87,6 +93,7 @@ impl Habit {
     }
 
     pub(super) fn record_response(&mut self, now: Duration) {
+        self.last_response = now;
         if let Some(since) = self.unanswered.take() {
             self.was_slow = now > since + SLOW;
         }
@@ -108,6 +115,16 @@ impl Habit {
         self.record_demand();
         (self.last_launch, self.demands) = (Some(now), 0);
         self.claims.agents.clear();
+        self.has_declined = false;
+    }
+
+    pub(super) fn has_launched_since(&self, time: Duration) -> bool {
+        self.last_launch.is_some_and(|launch| launch >= time)
+    }
+
+    /// Whether it has launched on its latest usable offer, and quickly.
+    pub(super) fn uses_its_offers(&self, now: Duration) -> bool {
+        self.last_launch.is_some() && !self.has_declined && !self.is_slow(now)
     }
 
     pub(super) fn record_decline(
@@ -121,6 +138,7 @@ impl Habit {
         if !is_usable(&declined) {
             return;
         }
+        self.has_declined = true;
         raise(&mut self.declines.largest, declined);
         // Choosing one of several offers is not a habit of declining.
         if self
@@ -158,6 +176,7 @@ impl Habit {
         }
         if self.demand.is_none() {
             (self.claims, self.demands) = Default::default();
+            self.turns.has_request = false;
         }
         self.backoff.expire(now);
     }

@@ -80,6 +80,7 @@ impl Allocator {
         offers: &[HeldOffer<'_>],
         now: Duration,
     ) -> Option<(FrameworkId, Vec<usize>)> {
+        self.review_held_fragments(offers);
         let (ledger, holdings) = (self.open_ledger(), self.holdings(offers));
         let habits = self
             .adaptive

@@ -1,5 +1,6 @@
 //! The adaptive offer policy ends starvation, and harms no framework that works under the standard one.
 
+mod fragments;
 mod model;
 #[path = "../script/mod.rs"]
 mod script;

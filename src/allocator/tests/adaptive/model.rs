@@ -22,6 +22,10 @@ pub struct Team {
     pub thinks: f64,
     /// It responds only when it has usable offers on this many agents.
     pub gathers: usize,
+    /// It holds the offers that it cannot use yet.
+    pub keeps: bool,
+    /// It returns several offers of one agent, so that they merge.
+    pub merges: bool,
     pub refuses: u64,
     pub suppresses: bool,
     pub launched: usize,
@@ -35,6 +39,8 @@ pub const POLITE: Team = Team {
     seconds: 1 << 20,
     thinks: 0.0,
     gathers: 0,
+    keeps: false,
+    merges: false,
     refuses: 5,
     suppresses: true,
     launched: 0,
@@ -72,11 +78,13 @@ fn task(team: &Team, role: &str) -> Resources {
 impl Model {
     /// Each agent has four CPUs.
     pub fn new(policy: &str, agents: usize, commands: &[&str]) -> Self {
+        Self::with_agents(policy, agents, "cpus:4;mem:4096", commands)
+    }
+
+    pub fn with_agents(policy: &str, agents: usize, size: &str, commands: &[&str]) -> Self {
         let mut run = Script::new();
         run.command(&format!("options shuffle min=cpus:0.01|mem:32 {policy}"));
-        (0..agents).for_each(|number| {
-            run.command(&format!("agent {number} cpus:4;mem:4096;ports:[1-100]"))
-        });
+        (0..agents).for_each(|number| run.command(&format!("agent {number} {size};ports:[1-100]")));
         commands.iter().for_each(|command| run.command(command));
         Self {
             run,
@@ -161,6 +169,7 @@ impl Model {
             .iter()
             .filter(|entry| is_due(entry) && entry.1.resources.contains(&task(team, role)));
         if team.wants > 0
+            && team.gathers > 0
             && usable
                 .map(|(_, offer)| &offer.agent)
                 .collect::<std::collections::BTreeSet<_>>()
@@ -169,12 +178,30 @@ impl Model {
         {
             return;
         }
-        for (made, offer) in self.offers.extract_if(.., |entry| is_due(entry)) {
+        let own = self
+            .offers
+            .iter()
+            .filter(|entry| team.merges && is_due(entry));
+        let agents: Vec<_> = own.map(|(_, offer)| offer.agent.clone()).collect();
+        let is_split =
+            |offer: &Allocation| agents.iter().filter(|agent| **agent == offer.agent).count() > 1;
+        let before = *team;
+        let needed = std::cell::LazyCell::new(|| task(&before, role));
+        let is_answered = |offer: &Allocation| {
+            !before.keeps
+                || is_split(offer)
+                || (before.wants > 0 && offer.resources.contains(&needed))
+        };
+        for (made, offer) in self
+            .offers
+            .extract_if(.., |entry| is_due(entry) && is_answered(&entry.1))
+        {
             let (mut left, mut response) = (
                 offer.resources.clone(),
                 Response::Unused(&offer.resources, now - made),
             );
             while team.wants > 0
+                && !is_split(&offer)
                 && let Some(rest) = left.checked_sub(&task(team, role))
             {
                 let time = Duration::from_millis(team.seconds * (500 + self.random.below(1000)));

@@ -1,0 +1,315 @@
+//! Turns, in which fragments add up for one client.
+//!
+//! Prompt rounds hand each freed CPU to whoever can use it, so a client with larger tasks would never see enough in one offer. Its calls
+//! do not show whether it has such tasks. Every client that leaves fragments unused therefore gets a turn from time to time.
+//!
+//! During a turn, agents on which tasks end are withheld from those who come after the client in the allocation order. That is all such
+//! agents in the first interval, and then only those with the most room. Times are counted in allocation intervals.
+
+mod withheld;
+
+use std::collections::BTreeMap;
+
+pub(crate) use withheld::Withheld;
+
+use super::backoff::GRACE;
+use super::{Client, HeldOffer, is_usable};
+use crate::allocator::Allocator;
+use crate::ids::AgentKey;
+
+const LONGEST_TURN: u64 = 15;
+
+/// An agent is released if no task has ended on it for this long.
+const LONGEST_STALL: u64 = 5;
+
+/// A turn keeps this fraction of its agents from one interval to the next, but at least one in `NARROWEST` of the cluster's.
+const NARROWING: usize = 3;
+const NARROWEST: usize = 32;
+
+/// From this cost on, a turn keeps an agent only while a task ends on it in every interval. Only small clusters reach it.
+const HIGH_COST: f64 = 2.0;
+
+/// The time between the starts of two regular turns. Within its bounds, they leave 4 % of the cluster idle.
+const PERIOD_PER_COST: f64 = 25.0;
+const SHORTEST_PERIOD: u64 = 10;
+const LONGEST_PERIOD: u64 = 45;
+
+#[derive(Clone, Debug)]
+struct Turn {
+    client: Client,
+    age: u64,
+    /// The most agents that it may keep.
+    width: usize,
+    /// Each with the turn's age when a task last ended on it.
+    agents: BTreeMap<AgentKey, u64>,
+    /// What it has left idle. The whole cluster for one interval is 1.
+    cost: f64,
+    /// The client holds only fragments. They count toward its share and its guarantee, so the order would never let it have more.
+    /// This turn therefore withholds agents from everybody, and ends by offering it one.
+    overrides_order: bool,
+}
+
+/// How far one agent of a turn has come.
+struct Progress {
+    key: AgentKey,
+    /// In CPUs, but less if memory is scarcer.
+    room: f64,
+    is_empty: bool,
+    last_end: u64,
+}
+
+/// No agent is in both turns.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Turns {
+    /// Goes round all clients, whatever they have called.
+    regular: Option<Turn>,
+    /// The earliest interval for the next regular turn.
+    next_regular: u64,
+    /// Spares a client that has shown demand the wait for its regular turn. It ends with a launch.
+    requested: Option<Turn>,
+}
+
+/// When a client last had each kind of turn.
+#[derive(Clone, Debug, Default)]
+pub(super) struct LastTurns {
+    regular: u64,
+    requested: u64,
+    /// Whether it has shown demand since its last requested turn began.
+    pub(super) has_request: bool,
+}
+
+impl Turns {
+    fn of(&self, client: Client) -> impl Iterator<Item = &Turn> {
+        let turns = self.regular.iter().chain(&self.requested);
+        turns.filter(move |turn| turn.client == client)
+    }
+
+    pub(super) fn keeps(&self, client: Client, agent: AgentKey) -> bool {
+        self.of(client).any(|turn| turn.agents.contains_key(&agent))
+    }
+}
+
+impl Allocator {
+    /// Decides whether a regular turn that has just begun overrides the order.
+    pub(super) fn review_held_fragments(&mut self, offers: &[HeldOffer<'_>]) {
+        self.change_turns(|allocator, turns| {
+            if let Some(turn) = turns.regular.as_mut().filter(|turn| turn.age == 0) {
+                turn.overrides_order =
+                    allocator.holds_only_fragments(turn.client, offers) == Some(true);
+            }
+        });
+    }
+
+    /// Offers beyond a fair share are rescinded after [`GRACE`], so a client with older ones is not above its share.
+    fn holds_only_fragments(&self, client: Client, offers: &[HeldOffer<'_>]) -> Option<bool> {
+        let adaptive = self.adaptive.as_ref()?;
+        if adaptive.now < adaptive.habits.get(&client)?.last_response + GRACE {
+            return Some(false);
+        }
+        let mut has_old_fragment = false;
+        for offer in offers
+            .iter()
+            .filter(|offer| self.client(offer.framework, offer.role) == Some(client))
+        {
+            if offer.resources.cpus() == self.agent(offer.agent)?.total.cpus() {
+                return Some(false);
+            }
+            has_old_fragment |=
+                offer.age > GRACE && is_usable(&offer.resources.scalar_quantities());
+        }
+        Some(has_old_fragment)
+    }
+
+    /// A task has ended on the agent.
+    pub(super) fn add_to_turn(&mut self, agent: AgentKey) {
+        self.change_turns(|allocator, turns| {
+            let mut is_taken = false;
+            for turn in turns.regular.iter_mut().chain(&mut turns.requested) {
+                turn.agents.remove(&agent);
+                if !is_taken
+                    && turn.agents.len() < turn.width
+                    && allocator.could_serve(turn.client, agent) == Some(true)
+                {
+                    turn.agents.insert(agent, turn.age);
+                    is_taken = true;
+                }
+            }
+        });
+    }
+
+    /// To be called at the start of an interval. Turns begin only while tasks end, so an idle cluster has none.
+    pub(super) fn advance_turns(&mut self, have_tasks_ended: bool) {
+        self.change_turns(|allocator, turns| {
+            if let Some(ended) = turns.regular.take_if(|turn| !allocator.continue_turn(turn)) {
+                let period =
+                    ((ended.cost * PERIOD_PER_COST) as u64).clamp(SHORTEST_PERIOD, LONGEST_PERIOD);
+                turns.next_regular = allocator.intervals + period.saturating_sub(ended.age).max(1);
+            }
+            turns.requested.take_if(|turn| {
+                allocator.has_just_launched(turn.client) || !allocator.continue_turn(turn)
+            });
+            if !have_tasks_ended || allocator.frameworks.len() < 2 {
+                return;
+            }
+            if turns.regular.is_none() && allocator.intervals >= turns.next_regular {
+                turns.regular = allocator.begin_regular_turn();
+            }
+            if turns.requested.is_none() {
+                turns.requested = allocator.begin_requested_turn();
+            }
+        });
+    }
+
+    fn change_turns(&mut self, change: impl FnOnce(&mut Self, &mut Turns)) {
+        let Some(adaptive) = &mut self.adaptive else {
+            return;
+        };
+        let mut turns = std::mem::take(&mut adaptive.turns);
+        change(self, &mut turns);
+        if let Some(adaptive) = &mut self.adaptive {
+            adaptive.turns = turns;
+        }
+    }
+
+    /// Whether the client would be offered the agent if it were empty.
+    fn could_serve(&self, client: Client, key: AgentKey) -> Option<bool> {
+        let role = self.roles.get(&client.0)?;
+        let framework = self.frameworks.get(&client.1)?;
+        let agent = self.agents.get(&key)?;
+        let whole = agent.total.allocatable_to(&role.name);
+        Some(
+            self.is_offerable(key)
+                && self.is_worthwhile(&whole, role, framework)
+                && self.mismatch(framework, role, agent).is_none()
+                && !agent.is_refused(client.1, client.0, &whole),
+        )
+    }
+
+    fn has_just_launched(&self, client: Client) -> bool {
+        self.adaptive.as_ref().is_some_and(|adaptive| {
+            let since = adaptive
+                .now
+                .saturating_sub(self.options.allocation_interval);
+            adaptive
+                .habits
+                .get(&client)
+                .is_some_and(|habit| habit.has_launched_since(since))
+        })
+    }
+
+    /// Narrows the turn to the agents with the most room. Returns whether it goes on.
+    fn continue_turn(&mut self, turn: &mut Turn) -> bool {
+        turn.age += 1;
+        turn.width = turn
+            .width
+            .div_ceil(NARROWING)
+            .max(self.agents.len().div_ceil(NARROWEST));
+        let cluster_cpus = self.total().get("cpus").value().max(1.0);
+        let longest_stall = if turn.cost < HIGH_COST {
+            LONGEST_STALL
+        } else {
+            1
+        };
+        let mut ranked = Vec::new();
+        for (key, last_end) in &turn.agents {
+            let Some(agent) = self.agents.get_mut(key) else {
+                continue;
+            };
+            let fullness = agent.fullness();
+            let room = agent.total.cpus().unwrap_or_default().value()
+                * (1.0 - f64::from(fullness) / 1000.0);
+            turn.cost += room / cluster_cpus;
+            ranked.push(Progress {
+                key: *key,
+                room,
+                is_empty: fullness == 0,
+                last_end: *last_end,
+            });
+        }
+        ranked.sort_by(|one, other| other.room.total_cmp(&one.room));
+        let growing = ranked
+            .iter()
+            .filter(|agent| !agent.is_empty && turn.age - agent.last_end <= longest_stall);
+        turn.agents = growing
+            .take(turn.width)
+            .map(|agent| (agent.key, agent.last_end))
+            .collect();
+
+        let wants_offers = self
+            .roles
+            .get(&turn.client.0)
+            .is_some_and(|role| role.sorter.is_active(turn.client.1));
+        let is_spent = turn.cost >= HIGH_COST && turn.agents.is_empty();
+        let goes_on = wants_offers && !is_spent && turn.age < LONGEST_TURN;
+        let Some(best) = ranked.first() else {
+            return goes_on;
+        };
+        let is_released = !goes_on || !turn.agents.contains_key(&best.key);
+        if turn.overrides_order
+            && is_released
+            && let Some(adaptive) = &mut self.adaptive
+        {
+            adaptive.earmarked.insert(best.key, turn.client);
+            return false;
+        }
+        goes_on && !best.is_empty
+    }
+
+    /// The clients that may need more than a fragment, furthest below their share first.
+    fn turn_candidates(&mut self) -> Vec<(Client, LastTurns)> {
+        let mut candidates = Vec::new();
+        let Some(adaptive) = &self.adaptive else {
+            return candidates;
+        };
+        for role_key in self.role_sorter.sort(&self.totals, &mut self.chance).iter() {
+            let Some(role) = self.roles.get_mut(role_key) else {
+                continue;
+            };
+            for key in role.sorter.sort(&self.totals, &mut self.chance).iter() {
+                let client = (*role_key, *key);
+                // With a minimum of its own, it is not even offered the fragments.
+                let has_minimum = self.frameworks.get(key).is_some_and(|framework| {
+                    framework
+                        .options
+                        .min_allocatable_resources
+                        .contains_key(&*role.name)
+                });
+                if let Some(habit) = adaptive.habits.get(&client)
+                    && (has_minimum || !habit.uses_its_offers(adaptive.now))
+                {
+                    candidates.push((client, habit.turns.clone()));
+                }
+            }
+        }
+        candidates
+    }
+
+    fn begin_regular_turn(&mut self) -> Option<Turn> {
+        let candidates = self.turn_candidates().into_iter();
+        let (client, mut last) = candidates.min_by_key(|(_, last)| last.regular)?;
+        last.regular = self.intervals;
+        self.begin_turn(client, last)
+    }
+
+    fn begin_requested_turn(&mut self) -> Option<Turn> {
+        let candidates = self.turn_candidates().into_iter();
+        let requesting = candidates
+            .filter(|(client, last)| last.has_request && !self.has_just_launched(*client));
+        let (client, mut last) = requesting.min_by_key(|(_, last)| last.requested)?;
+        last.requested = self.intervals;
+        last.has_request = false;
+        self.begin_turn(client, last)
+    }
+
+    fn begin_turn(&mut self, client: Client, last: LastTurns) -> Option<Turn> {
+        self.adaptive.as_mut()?.habits.get_mut(&client)?.turns = last;
+        Some(Turn {
+            client,
+            age: 0,
+            width: self.agents.len(),
+            agents: BTreeMap::new(),
+            cost: 0.0,
+            overrides_order: false,
+        })
+    }
+}
