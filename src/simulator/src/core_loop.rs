@@ -15,7 +15,7 @@ use crate::network::{address, node_of};
 use crate::orders::Order;
 use crate::random::hash;
 use crate::world::{EPOCH, MICROSECOND, MILLISECOND, Node, SECOND, World};
-use crate::{Tracing, checks};
+use crate::{Tracing, checks, sharing};
 
 /// The longest time that most inputs take, even in a slow core.
 const USUAL_COST: u64 = 50 * MICROSECOND;
@@ -202,6 +202,7 @@ impl World {
         let (mut routine, mut successor, mut checked) = (true, None, Ok(()));
         let mut orders = Vec::new();
         let mut disconnected = Vec::new();
+        let limited = sharing::state_with_limits(core.state());
         let batch = core.run_batch(
             &mut core_loop.inbox,
             || clock.read(),
@@ -243,6 +244,9 @@ impl World {
                 .all(|effect| matches!(effect, Effect::Log(_)));
         if !idle {
             checked = checked.and_then(|()| checks::master(core));
+        }
+        if let Some(before) = limited {
+            checked = checked.and_then(|()| sharing::limits_hold(&before, core.state()));
         }
         if let Err((invariant, detail)) = checked {
             self.violate(invariant, format!("m{master}: {detail}"));

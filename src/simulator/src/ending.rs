@@ -19,11 +19,12 @@ const PROBE: Node = Node::Framework(9);
 impl World {
     pub fn end(&mut self) {
         type Stage = fn(&mut World) -> Check;
-        let stages: [(&str, Stage); 6] = [
+        let stages: [(&str, Stage); 7] = [
             ("faults have stopped", Self::recover),
             ("frameworks reconcile", Self::reconcile_all),
             ("a new framework launches on every agent", Self::probe),
             ("frameworks kill their tasks", Self::kill_all),
+            ("small and large tasks compete", Self::contest),
             ("frameworks tear down", Self::tear_down_all),
             ("all masters lose power", Self::restart_masters),
         ];

@@ -38,6 +38,8 @@ pub struct Framework {
     pub http: bool,
     /// The longest time that it holds an offer.
     think: u64,
+    /// It never suppresses, and declines with the default filter.
+    polls: bool,
     /// The longest time that it takes to read an event.
     pub read: u64,
     /// When it reads the next event.
@@ -81,6 +83,7 @@ impl Framework {
             },
             http: words.has("v1"),
             think: words.number("think").unwrap_or(1) * MILLISECOND,
+            polls: words.has("polls"),
             read: words.number("read").unwrap_or(0) * MILLISECOND,
             reads_at: 0,
             event_size: (words.number("event-size").unwrap_or(0) as usize) << 20,
@@ -99,6 +102,10 @@ impl Framework {
     pub fn disconnected(&mut self) {
         self.connected = false;
         self.offers.clear();
+    }
+
+    fn suppresses(&self) -> bool {
+        self.wishes.is_empty() && !self.polls
     }
 
     pub fn id(&self) -> &str {
@@ -139,7 +146,10 @@ impl Framework {
                 vec![id.to_owned()],
                 format!("launch={id}@{TASK}@custom{executor}@{TASK}"),
             ),
-            _ => (vec![id.to_owned()], format!("launch={id}@{TASK}")),
+            _ => (
+                vec![id.to_owned()],
+                format!("launch={id}@{}", command_size(wish)),
+            ),
         };
         if ids
             .iter()
@@ -213,6 +223,12 @@ impl Framework {
 /// The resources of each task and custom executor.
 const TASK: &str = "cpus:0.5;mem:64";
 
+/// Only the contest in `sharing` sets `cpus`.
+fn command_size(wish: &Words) -> String {
+    wish.key("cpus")
+        .map_or(TASK.to_owned(), |cpus| format!("cpus:{cpus};mem:64"))
+}
+
 fn seems_over(state: TaskState) -> bool {
     is_terminal(state)
         || [
@@ -271,10 +287,10 @@ pub fn room() -> Resources {
     Resources::from_proto(&build::resources("cpus:1.5;mem:256;disk:128"))
 }
 
-fn has_room(offer: &Offer) -> bool {
-    Resources::from_proto(&offer.resources)
-        .unallocated()
-        .contains(&room())
+fn has_room(offer: &Offer, wish: &Words) -> bool {
+    let offered = Resources::from_proto(&offer.resources).unallocated();
+    let task = Resources::from_proto(&build::resources(&command_size(wish)));
+    offered.contains(&room()) && offered.contains(&task)
 }
 
 impl World {
@@ -303,7 +319,7 @@ impl World {
         framework.subscribed_at.push(now);
         framework.info.id = id.or(framework.info.id.take());
         framework.connected = true;
-        let kind = if framework.wishes.is_empty() {
+        let kind = if framework.suppresses() {
             call::Type::Suppress
         } else {
             call::Type::Revive
@@ -330,7 +346,7 @@ impl World {
             .iter()
             .map(|offer| self.accept(node, offer))
             .collect();
-        if !accepts.is_empty() && self.framework(node).wishes.is_empty() {
+        if !accepts.is_empty() && self.framework(node).suppresses() {
             self.call(node, of_type(call::Type::Suppress));
         }
         for accept in accepts {
@@ -354,13 +370,15 @@ impl World {
             .wishes
             .iter()
             .position(for_agent)
-            .filter(|_| has_room(offer));
+            .filter(|place| has_room(offer, &framework.wishes[*place].1));
         let wish = wish.map(|place| framework.wishes.remove(place).1);
         let chosen = wish.as_ref().and_then(|wish| match wish.at(0) {
             "launch" => framework.launch(wish, offer, first),
             _ => Some(framework.convert(wish, offer)),
         });
-        let refuse_seconds = Some(if framework.wishes.iter().any(for_agent) {
+        let refuse_seconds = Some(if framework.polls {
+            5.0
+        } else if framework.wishes.iter().any(for_agent) {
             0.0
         } else {
             3600.0

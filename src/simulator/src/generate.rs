@@ -100,6 +100,7 @@ pub fn generate(seed: u64) -> Scenario {
     if has_faults {
         add_link_faults(&mut generator.scenario, &mut generator.random);
     }
+    crate::sharing::add_sharing(&mut generator.scenario, &mut generator.random);
     generator.scenario.steps.sort_by_key(|(at, _)| *at);
     generator.scenario
 }

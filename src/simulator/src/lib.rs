@@ -17,7 +17,7 @@
 //! | time and transport | `world`, `network`, `links`, `zookeeper`, `faults` |
 //! | hosts of the cores | `masters` (with `core_loop`, `pulse` and `outlets`), `replicas`, `agents`, `containerizer`, `executors`, `schedulers` |
 //! | models | `agent_hooks`, `authentication`, `disk`, `containers`, `custom_executor`, `frameworks`, `hooks`, `operator` |
-//! | invariants | `history` (registry writes), `checks` (the cluster's state), `harm`, `membership` and `causes` (nothing is lost without a cause), `orders` (kills take effect), `guesses` (forgotten executors), `ending` (after the faults) |
+//! | invariants | `history` (registry writes), `checks` (the cluster's state), `harm`, `membership` and `causes` (nothing is lost without a cause), `orders` (kills take effect), `guesses` (forgotten executors), `sharing` (quota and starvation), `ending` (after the faults) |
 
 mod agent_hooks;
 mod agents;
@@ -54,6 +54,7 @@ mod random;
 mod replicas;
 mod scenario;
 mod schedulers;
+mod sharing;
 mod shrink;
 mod steps;
 mod test_worlds;

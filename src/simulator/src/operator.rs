@@ -144,7 +144,7 @@ impl World {
         let quotas = state
             .quota_configs
             .iter()
-            .filter(|quota| !quota.guarantees.is_empty());
+            .filter(|quota| !quota.guarantees.is_empty() || !quota.limits.is_empty());
         calls.extend(quotas.map(|quota| format!("quota {}", quota.role)));
         let deactivated = state.agents.values().filter(|agent| agent.deactivated);
         let drained = deactivated.filter(|agent| {

@@ -6,6 +6,7 @@ use crate::{Scenario, Tracing, run};
 const OPTIONAL: &[&str] = &[
     "gc",
     "adaptive",
+    "contest",
     "agent-hooks",
     "recontend",
     "empty-log",

@@ -64,6 +64,7 @@ pub const COUNTED: &[&str] = &[
     "destroy volume",
     "operation feedback",
     "operator: convert",
+    "contest",
     "operator: quota",
     "operator: weights",
     "operator: drain",
