@@ -42,7 +42,9 @@ impl Master {
 
     /// Keeps what is suppressed for views and metrics; no roles means all.
     fn note_suppression(&mut self, id: &FrameworkId, roles: &BTreeSet<String>, suppressed: bool) {
+        let now = self.now.instant;
         let Some(framework) = self.framework_mut(id) else { return };
+        framework.unused_revive = if suppressed { None } else { framework.unused_revive.or(Some(now)) };
         let roles = if roles.is_empty() { framework.roles.clone() } else { roles.clone() };
         for role in &roles {
             if suppressed {

@@ -61,6 +61,7 @@ impl Framework {
         if is_used {
             self.last_served = now;
             self.last_launch = Some(now);
+            self.unused_revive = None;
         }
         if is_used && !self.suppressed_roles.contains(&offer.role) {
             self.waits.insert(offer.role.clone(), now);

@@ -115,6 +115,11 @@ impl<V: Clone> BoundedVec<V> {
         self.entries.retain(keep);
     }
 
+    /// The entry that was appended last.
+    pub fn newest(&self) -> Option<&V> {
+        self.entries.back()
+    }
+
     /// Oldest first.
     pub fn iter(&self) -> impl Iterator<Item = &V> {
         self.entries.iter()

@@ -129,6 +129,8 @@ pub struct Framework {
     pub last_decline: Option<Instant>,
     /// When it last used an offer.
     pub last_launch: Option<Instant>,
+    /// Its first REVIVE since it last used an offer or suppressed.
+    pub unused_revive: Option<Instant>,
     /// When it subscribed, or last received or responded to an offer of CPUs and memory.
     pub last_served: Instant,
     /// The offers that timed out since it last responded to one.
@@ -180,6 +182,7 @@ impl Framework {
             waits: OrdMap::new(),
             last_decline: None,
             last_launch: None,
+            unused_revive: None,
             last_served: Instant::default(),
             expired_offers: None,
             subscriptions: None,
