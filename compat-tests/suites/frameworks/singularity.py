@@ -1,4 +1,5 @@
 """HubSpot's Singularity 1.5.0, unmodified, through its REST API. It speaks the v1 API and reads the endpoints of master and agent."""
+import contextlib
 import getpass
 import json
 import os
@@ -16,6 +17,7 @@ from harness.election import server  # noqa: F401
 from harness.frameworks import framework
 from harness.long import long
 from suites.frameworks.support import jvm
+from suites.frameworks.support.batch_team import BatchTeam
 
 pytestmark = [long, pytest.mark.skipif(bool(why_not()), reason=str(why_not()))]
 #: Singularity asks agents for their state here whatever its `agentHttpPort` says, so the cluster has a network of its own.
@@ -55,8 +57,8 @@ class Singularity(jvm.Process):
         assert response.status == 200, f"{method} {path}: {response}"
         return response.json()
 
-    def deploy(self, request, name, command, **more):
-        resources = {"cpus": 0.1, "memoryMb": 64, "numPorts": 1}
+    def deploy(self, request, name, command, cpus=0.1, **more):
+        resources = {"cpus": cpus, "memoryMb": 64, "numPorts": 1}
         self.api("POST", "/deploys", deploy=dict(requestId=request, id=name, command=command, resources=resources, **more))
         self.wait(lambda: self.api("GET", f"/requests/request/{request}")["activeDeploy"]["id"] == name, f"deploy {name} is active")
 
@@ -122,6 +124,26 @@ def test_workers_outlive_the_master_and_singularity_and_a_killed_one_is_replaced
     singularity.start()
     singularity.api("PUT", "/requests/request/worker/scale", instances=3)
     assert singularity.running(3) > workers
+
+
+@pytest.mark.ours_only("Apache Mesos has no --offer_policy")
+@pytest.mark.parametrize("policy", ["standard", "adaptive"])
+def test_jobs_of_2_and_4_cpus_start_beside_a_batch_team(target, daemons, server, policy):  # noqa: F811
+    jar, java_home = jvm_packages.maven_jar("com.hubspot:SingularityService:1.5.0", "shaded"), jvm_packages.java_11()
+    with own_network():
+        world = jvm.ElectedCluster(target, daemons, server, AGENT_PORT, offer_policy=policy)
+        singularity = daemons(Singularity(world, jar, java_home)).start()
+        jobs = {"medium": 2, "large": 4}
+        for name, cpus in jobs.items():
+            singularity.api("POST", "/requests", id=name, requestType="ON_DEMAND")
+            singularity.deploy(name, "one", "true", cpus)
+        with contextlib.closing(BatchTeam(world.master.address)) as batch:
+            # On 8 CPUs this takes over a minute, so Singularity's subscription no longer counts as demand.
+            batch.work_until(lambda: batch.finished >= 50, jvm.PATIENCE, "the batch team gets work done")
+            for name in jobs:
+                singularity.api("POST", f"/requests/request/{name}/run", runId=name)
+            batch.work_until(lambda: len(jvm.tasks(world.master, NAME, "TASK_FINISHED")) == len(jobs), jvm.PATIENCE, "the jobs are done")
+        assert sorted(task["resources"]["cpus"] for task in jvm.tasks(world.master, NAME, "TASK_FINISHED")) == [2, 4]
 
 
 class DocumentedSingularity(Singularity):

@@ -40,7 +40,8 @@ class ElectedCluster:
     """ZooKeeper, a master with a replicated log, and an agent that offers free ports. `daemons` is the fixture."""
     SESSION = "6secs"
 
-    def __init__(self, target: str, daemons: Callable[[Any], Any], zookeeper: ZooKeeper, agent_port: int | None = None) -> None:
+    def __init__(self, target: str, daemons: Callable[[Any], Any], zookeeper: ZooKeeper, agent_port: int | None = None, **master_flags: str) -> None:
+        self.master_flags = master_flags
         self.target, self.daemons, self.zookeeper, self.url = target, daemons, zookeeper.start(), zookeeper.url()
         ports = ",".join(f"{port}-{port}" for port in sorted(free_port() for _ in range(12)))
         flags = dict(resources=f"cpus:8;mem:8192;disk:10000;ports:[{ports}]", registration_backoff_factor="50ms", zk_session_timeout=self.SESSION)
@@ -49,7 +50,7 @@ class ElectedCluster:
         self.start_master()
 
     def start_master(self, port: int | None = None, directory: pathlib.Path | None = None) -> None:
-        flags = dict(registry="replicated_log", quorum=1, zk_session_timeout=self.SESSION)
+        flags = dict(registry="replicated_log", quorum=1, zk_session_timeout=self.SESSION, **self.master_flags)
         self.master = self.daemons(MASTERS[self.target](self.url, flags, port=port, directory=directory)).start().wait_leads(60)
         self.master.until(lambda: agent_active(self.master.address), 60, "the agent is registered")
 
