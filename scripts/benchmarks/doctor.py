@@ -9,9 +9,11 @@ from harness.cluster import BIN_DIR, Daemon, OurMaster, plain_environment
 from harness.waiting import eventually
 
 from .large.small_tasks import register, small_tasks
-from .masters import AGENTS, TASKS, running
+from .masters import AGENTS, TASKS, cpu, running
 
 LIMIT_SECONDS = 5.0
+#: The period in which doctor's rounds ask agents for their vitals.
+IDLE_SECONDS = 120
 SURVEY_REUSE_SECONDS = 1 + 0.006 * AGENTS
 
 
@@ -33,6 +35,10 @@ def doctor() -> int:
     print(f"\n{AGENTS:,} agents with {TASKS} tasks: mesos doctor, and a scrape with the findings")
     with small_tasks(AGENTS, agents_per_address=1) as fleet, running(OurMaster(flags={"max_agent_ping_timeouts": 100})) as master:
         register(fleet, master)
+        time.sleep(IDLE_SECONDS / 2)
+        before = cpu(master)
+        time.sleep(IDLE_SECONDS)
+        print(f"  {f'CPU time of the idle leader in {IDLE_SECONDS} s':56}{cpu(master) - before:8.3f} s", flush=True)
         rows = [timed(master, "a new survey, to which no agent replies"), timed(master, "the cached survey")]
         fleet.process.kill()
         eventually(lambda: http.get_json(master.address, "/metrics/snapshot")["master/slaves_connected"] == 0, 120, interval=1)

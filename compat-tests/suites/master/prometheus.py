@@ -161,6 +161,18 @@ def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
     subprocess.run(["promtool", "test", "rules", tmp_path / "cases"], check=True)
 
 
+def test_every_finding_of_doctor_fires_one_alert(tmp_path: Path) -> None:
+    sources = "".join(path.read_text() for path in (clusters.REPOSITORY / "src/master/src/doctor").glob("*.rs"))
+    findings = set(re.findall(r'report\.add\(\s*"(\w+)"', sources))
+    assert {"crash_loop", "volumes_hidden"} <= findings
+    series = [{"series": f'mesos_master_findings{{finding="{finding}"}}', "values": "1+0x40"} for finding in findings]
+    expected = [{"labels": f'{{finding="{finding}"}}', "value": 1} for finding in findings]
+    check = {"expr": 'count by (finding) (ALERTS{alertstate="firing"})', "eval_time": "35m", "exp_samples": expected}
+    case = {"interval": "1m", "input_series": series, "promql_expr_test": [check]}
+    (tmp_path / "cases").write_text(json.dumps({"rule_files": [str(PACKAGED / "alerts.yml")], "tests": [case]}))
+    subprocess.run(["promtool", "test", "rules", tmp_path / "cases"], check=True)
+
+
 def test_a_scrape_does_not_wait_for_readers_of_the_snapshot(daemons: Callable[..., Any]) -> None:
     master = daemons(clusters.OurMaster(environment={"LIBPROCESS_METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT": "1/1days"})).start()
     http.get_json(master.address, "/metrics/snapshot")

@@ -85,6 +85,55 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} tasks, services, frameworks or agents have the finding {{ $labels.finding }}. Run mesos doctor."
+      - alert: MesosWorkFailing
+        expr: mesos_master_findings{finding=~"crash_loop|work_stalled|updates_unacknowledged"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} services or frameworks have the finding {{ $labels.finding }}. Run mesos doctor."
+      - alert: MesosSchedulersInTrouble
+        expr: mesos_master_findings{finding=~"schedulers_refused|frameworks_removed|frameworks_flapping"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} frameworks have the finding {{ $labels.finding }}. Run mesos doctor."
+      - alert: MesosOffersWithheld
+        expr: mesos_master_findings{finding=~"offers_blocked|frameworks_starved|quota_too_low|quota_unmet"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} frameworks or roles have the finding {{ $labels.finding }}. Run mesos doctor."
+      - alert: MesosDataAtRisk
+        expr: mesos_master_findings{finding=~"volumes_hidden|disk_read_only"} > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Machines have the finding {{ $labels.finding }}. Run mesos doctor."
+      - alert: MesosMastersInTrouble
+        expr: mesos_master_findings{finding=~"zookeeper_unreachable|no_leader|quorum_lost|quorum_wrong|masters_missing|masters_unreachable"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The masters have the finding {{ $labels.finding }}. Run mesos doctor."
+      - alert: MesosMachinesInTrouble
+        expr: mesos_master_findings{finding=~"dead_agents|disk_filling|maintenance_due|credentials_without_secret"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Machines have the finding {{ $labels.finding }}. Run mesos doctor."
+      # These four also have warnings from the daemons' own series. This rule covers daemons that are not scraped.
+      - alert: MesosDaemonFinding
+        expr: mesos_master_findings{finding=~"containers_stuck|plugins_down|clock_skew|certificate_expiring"} > 0
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: "Daemons have the finding {{ $labels.finding }}. Run mesos doctor."
+      - alert: MesosConfigurationFinding
+        expr: mesos_master_findings{finding=~"version_skew|hosts_unmatched|agents_unused|offers_hoarded|subroles_outside_quota|reservations_unusable|volumes_unusable"} > 0
+        for: 30m
+        labels: {severity: info}
+        annotations:
+          summary: "The cluster has the finding {{ $labels.finding }}. Run mesos doctor."
       - alert: MesosContainersStuck
         expr: mesos_containers_stuck > 0
         for: 5m

@@ -6,8 +6,9 @@ use agent_core::ids::TaskId;
 use agent_core::state::Framework;
 use agent_core::{Snapshot, Time};
 use containerizer::{Containerizer, Stage};
-use daemon::vitals::{Launch, Outages, StuckContainers, Vitals};
+use daemon::vitals::{Directory, Launch, Outages, StuckContainers, Vitals};
 use libprocess::Address;
+use libprocess::http::passwords::Passwords;
 
 use crate::flags::AgentFlags;
 use crate::hidden_data::Monitor;
@@ -25,6 +26,8 @@ pub struct Reporter {
     outages: Outages,
     hidden_data: Arc<Monitor>,
     grace_period: f64,
+    directories: Vec<Directory>,
+    http_credentials: Passwords,
 }
 
 impl Reporter {
@@ -34,6 +37,7 @@ impl Reporter {
         containerizer: &Containerizer,
         outages: Outages,
         hidden_data: Arc<Monitor>,
+        http_credentials: Passwords,
     ) -> Self {
         let grace_period = flags
             .executors
@@ -45,6 +49,8 @@ impl Reporter {
             outages,
             hidden_data,
             grace_period: grace_period.to_std().as_secs_f64(),
+            directories: directories_of_flags(flags),
+            http_credentials,
         }
     }
 
@@ -59,6 +65,12 @@ impl Reporter {
             launches: self.launches(&snapshot),
             stuck: self.stuck(),
             hidden_data: self.hidden_data(),
+            directories: disk_roots(&snapshot)
+                .chain(self.directories.clone())
+                .collect(),
+            principals_without_secret: security::principals_without_secret(
+                &self.http_credentials.current(),
+            ),
             ..Vitals::default()
         })
     }
@@ -139,6 +151,34 @@ impl Reporter {
         });
         Some(change.map_or(arrived, |(time, _)| arrived.max(to_time(time))))
     }
+}
+
+/// Where launches write, besides the work directory.
+fn directories_of_flags(flags: &AgentFlags) -> Vec<Directory> {
+    let mut paths = Vec::new();
+    if flags.images.docker() {
+        paths.push(("--docker_store_dir", &flags.images.docker_store_dir));
+    }
+    paths.push(("--runtime_dir", &flags.directories.runtime_dir));
+    paths.push(("--fetcher_cache_dir", &flags.directories.fetcher_cache_dir));
+    let directories = paths.into_iter().map(|(flag, path)| Directory {
+        purpose: flag.to_owned(),
+        path: path.clone(),
+    });
+    directories.collect()
+}
+
+/// The roots of PATH and MOUNT disks. A relative one is under the work directory.
+fn disk_roots(snapshot: &Snapshot) -> impl Iterator<Item = Directory> {
+    snapshot.total_resources.iter().filter_map(|resource| {
+        let source = resource.disk.as_ref()?.source.as_ref()?;
+        let of_path = source.path.as_ref().map(|path| path.root());
+        let root = of_path.or(source.mount.as_ref().map(|mount| mount.root()))?;
+        root.starts_with('/').then(|| Directory {
+            purpose: "a disk for volumes".to_owned(),
+            path: root.to_owned(),
+        })
+    })
 }
 
 /// Whether the phase neither waits in a queue, nor transfers data, nor depends on what the task does.

@@ -3,6 +3,7 @@
 //! These are libprocess messages, so no operator's password travels to other machines. A reply goes only to the advertised address of
 //! a known master, and there to a process with a random name. Apache Mesos has no such process and drops the request.
 
+mod disks;
 mod outages;
 
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use libprocess::{Address, Event, Node, SpawnError, Upid};
 use serde::{Deserialize, Serialize};
 
+pub use disks::{Directory, OtherDisk};
 pub use outages::Outages;
 
 pub const PROCESS: &str = "vitals";
@@ -31,6 +33,14 @@ pub struct Vitals {
     pub certificate_expiry: Option<i64>,
     /// The file system of the work directory.
     pub disk: Option<Disk>,
+    /// What the daemon wants measured for `other_disks`.
+    #[serde(skip)]
+    pub directories: Vec<Directory>,
+    pub other_disks: Vec<OtherDisk>,
+    /// Whether `other_disks` is empty because a file system did not respond.
+    pub disks_timed_out: bool,
+    /// The principals that the daemon accepts with the empty password.
+    pub principals_without_secret: Vec<String>,
     /// A master's `--quorum`.
     pub quorum: Option<usize>,
     /// The host names of removed agents that a master knows, by agent ID.
@@ -125,6 +135,7 @@ pub fn serve(
     tokio::spawn(async move {
         // A hung disk must neither fill the mailbox nor use up threads.
         let slots = std::sync::Arc::new(tokio::sync::Semaphore::new(8));
+        let meter = disks::Meter::default();
         while let Some(event) = mailbox.recv().await {
             let Event::Message(message) = event else {
                 continue;
@@ -147,10 +158,17 @@ pub fn serve(
                 continue;
             };
             let (node, work_dir) = (node.clone(), work_dir.clone());
-            tokio::task::spawn_blocking(move || {
+            let meter = meter.clone();
+            tokio::spawn(async move {
+                let directories = std::mem::take(&mut vitals.directories);
+                match meter.measure(directories, work_dir.clone()).await {
+                    Some(disks) => vitals.other_disks = disks,
+                    None => vitals.disks_timed_out = true,
+                }
+                let measure = move || work_dir.as_deref().and_then(Disk::of);
+                vitals.disk = tokio::task::spawn_blocking(measure).await.ok().flatten();
                 vitals.build = crate::build_version().git_sha;
                 vitals.certificate_expiry = node.certificate_expiry();
-                vitals.disk = work_dir.as_deref().and_then(Disk::of);
                 vitals.time = Some(time());
                 node.send(
                     PROCESS,

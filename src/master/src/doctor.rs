@@ -7,9 +7,12 @@
 mod blocked;
 mod contact;
 mod countdowns;
+mod disks;
 mod evidence;
+mod exits;
 mod history;
 mod hosts;
+mod limits;
 mod machines;
 mod masters;
 mod metrics;
@@ -21,6 +24,7 @@ pub(crate) mod report;
 mod rounds;
 mod scene;
 mod schedulers;
+mod settled;
 mod silence;
 mod starvation;
 mod work;
@@ -32,6 +36,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use daemon::vitals::{Outages, Vitals};
+use libprocess::http::passwords::Passwords;
 use libprocess::metrics::Metrics;
 use libprocess::{Address, Node, SpawnError};
 use master_core::State;
@@ -78,6 +83,13 @@ pub struct Doctor {
     /// `--agent_removal_rate_limit`.
     removal_limit: Option<String>,
     history: watch::Sender<history::History>,
+    /// The number of objects of each finding in the latest round.
+    counts: watch::Sender<Vec<(&'static str, usize)>>,
+    settled: watch::Sender<Option<settled::Settled>>,
+    /// `--credentials`.
+    passwords: Passwords,
+    /// `--authenticate_http_readonly`.
+    authenticates_readers: bool,
     outages: Outages,
     survey: Mutex<Option<Arc<Survey>>>,
     /// Host names from earlier leaders, by agent ID.
@@ -106,7 +118,7 @@ impl Doctor {
         membership: Membership,
         flags: &MasterFlags,
         work_dir: Option<PathBuf>,
-        (plugins, metrics): (&plugins::Host, &Metrics),
+        (plugins, metrics, passwords): (&plugins::Host, &Metrics, Passwords),
     ) -> Result<Arc<Self>, SpawnError> {
         let doctor = Arc::new(Self {
             node: node.clone(),
@@ -117,6 +129,10 @@ impl Doctor {
             adaptive_offers: flags.allocation.has_adaptive_offers(),
             removal_limit: flags.agents.agent_removal_rate_limit.clone(),
             history: watch::Sender::default(),
+            counts: watch::Sender::default(),
+            settled: watch::Sender::default(),
+            passwords,
+            authenticates_readers: flags.security.authenticate_http_readonly,
             outages: Outages::watch(plugins, metrics),
             survey: Mutex::default(),
             inherited: watch::Sender::default(),
@@ -152,6 +168,9 @@ impl Doctor {
             quorum: members.quorum,
             plugins: self.outages.current(),
             hostnames: named.take(COPIED_HOSTNAMES).collect(),
+            principals_without_secret: security::principals_without_secret(
+                &self.passwords.current(),
+            ),
             ..Vitals::default()
         })
     }

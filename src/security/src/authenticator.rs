@@ -87,6 +87,11 @@ impl Authenticator {
         let _ = self.0.on_failure.set(Box::new(observer));
     }
 
+    /// The secrets that it accepts.
+    pub fn passwords(&self) -> Passwords {
+        self.0.credentials.clone()
+    }
+
     /// Whether the principal still has a password.
     pub fn knows(&self, principal: &str) -> bool {
         self.0.credentials.any(principal, |_| true)

@@ -60,7 +60,20 @@ pub fn read_credentials(path: &Path) -> Result<Secrets, CredentialsError> {
             Some(_) => return Err(CredentialsError::Invalid(format!("'{PREVIOUS}' must be a string"))),
         }
     }
+    for principal in principals_without_secret(&secrets) {
+        tracing::warn!(
+            "In credentials file '{}': the secret of principal '{}' is empty or missing, so anyone can authenticate as it without a password",
+            path.display(),
+            stout::strings::untrusted(&principal)
+        );
+    }
     Ok(secrets)
+}
+
+/// The principals for which the empty password is accepted, as in Apache Mesos.
+pub fn principals_without_secret(secrets: &Secrets) -> Vec<String> {
+    let open = secrets.iter().filter(|(_, own)| own.iter().any(String::is_empty));
+    open.map(|(principal, _)| principal.clone()).collect()
 }
 
 fn field<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
@@ -70,7 +83,12 @@ fn field<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
 
 /// `{"principal": ..., "secret": ...}`
 pub fn read_credential(path: &Path) -> Result<Credential, CredentialsError> {
-    parse(path, &read(path)?, r#"{"principal": "...", "secret": "..."}"#)
+    let credential: Credential = parse(path, &read(path)?, r#"{"principal": "...", "secret": "..."}"#)?;
+    if credential.secret().is_empty() {
+        let principal = stout::strings::untrusted(&credential.principal);
+        tracing::warn!("In credentials file '{}': the secret of principal '{principal}' is empty or missing", path.display());
+    }
+    Ok(credential)
 }
 
 /// The error shows no value of the file: that ends in logs.

@@ -32,7 +32,7 @@ pub use authenticatee::{AuthenticationError, authenticate};
 pub use authenticator::Authenticator;
 pub use bearer::BearerAuthenticator;
 pub use combined::CombinedAuthenticator;
-pub use credentials::{CredentialsError, read_credential, read_credentials};
+pub use credentials::{CredentialsError, principals_without_secret, read_credential, read_credentials};
 
 /// The one mechanism.
 const MECHANISM: &str = "CRAM-MD5";

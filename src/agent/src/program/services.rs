@@ -7,6 +7,7 @@ use containerizer::Containerizer;
 use daemon::LogControl;
 use daemon::authorization::SharedAuthorizer;
 use libprocess::Node;
+use libprocess::http::passwords::Passwords;
 use libprocess::metrics::Metrics;
 use libprocess::processes::{self, Files, SnapshotRateLimit, Standard};
 use proto::mesos::internal::ImageGcConfig;
@@ -86,6 +87,7 @@ pub(super) struct Services<'a> {
     pub log: LogControl,
     pub dropped_fields: daemon::DroppedFields,
     pub hidden_data: Arc<Monitor>,
+    pub http_credentials: Passwords,
 }
 
 impl Services<'_> {
@@ -136,6 +138,7 @@ impl Services<'_> {
             &self.containerizer,
             outages,
             Arc::clone(&self.hidden_data),
+            self.http_credentials.clone(),
         );
         daemon::vitals::serve(
             self.node,

@@ -74,6 +74,7 @@ async fn run_phases(
 
     let (node, discovered_ip) = listen(flags).await?;
     let mut reload = Reload::new(&node, flags);
+    let http_credentials = security.http_credentials.clone().unwrap_or_default();
     let access = protect(&node, flags, security, &mut reload)?;
     let lock = claim_directories(flags, &core).await?;
     modules.host.start();
@@ -145,6 +146,7 @@ async fn run_phases(
         log,
         dropped_fields,
         hidden_data,
+        http_credentials,
     };
     services.start(modules, pulls, csi, files, socket)?;
     let ended = tokio::spawn(async move {

@@ -108,6 +108,9 @@ pub(super) fn unused(report: &mut Report, scene: &Scene<'_>) {
         .values()
         .filter(|agent| agent.connected && scene.reader.sees_all);
     let evidence = agents.filter_map(|agent| {
+        if state.trouble.whitelist.is_none() && agent.drain_info.is_none() {
+            return None;
+        }
         let host = agent.info.hostname();
         let cause = if state
             .trouble

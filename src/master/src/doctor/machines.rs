@@ -1,4 +1,4 @@
-//! Findings about machines: the master's load, and the versions, clocks, certificates, disks and plug-ins of all daemons.
+//! Findings about machines: the master's load, and the versions, clocks, certificates, credentials and plug-ins of all daemons.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,41 +6,63 @@ use std::time::Duration;
 use daemon::vitals::Vitals;
 use libprocess::Address;
 use master_core::State;
+use master_core::state::Agent;
 
 use super::evidence::{Evidence, Object};
+use super::masters::Master;
 use super::report::Severity::{Critical, Warning};
 use super::report::{Report, span};
+use super::scene::{Scene, counted};
 use super::silence::Silence;
-use super::{Doctor, Survey, agent_address};
+use super::{Doctor, Survey, agent_address, disks};
 
 const CERTIFICATE_WARNING_SECONDS: f64 = 30.0 * 86_400.0;
-const DISK_WARNING_PERCENT: f64 = 90.0;
-const DISK_CRITICAL_PERCENT: f64 = 98.0;
 const CLOCK_SKEW_SECONDS: f64 = 5.0;
 /// For how long it is reported that the master was behind.
 const LAG_MEMORY: Duration = Duration::from_secs(60);
 
+/// Names are formatted only for the few daemons that a report mentions.
+enum Identity<'a> {
+    Master(&'a Master),
+    Agent(&'a Agent),
+}
+
 pub(super) struct Daemon<'a> {
-    name: String,
-    object: Object,
-    version: String,
+    identity: Identity<'a>,
+    version: &'a str,
     address: Option<Address>,
-    vitals: Option<&'a Vitals>,
+    pub(super) vitals: Option<&'a Vitals>,
     /// Why it has no vitals.
     silence: Silence,
 }
 
 impl Daemon<'_> {
-    fn evidence(&self, text: &str) -> Evidence {
-        self.object.clone().with(format!("{}: {text}", self.name))
+    fn name(&self) -> String {
+        match self.identity {
+            Identity::Master(master) => master.to_string(),
+            Identity::Agent(agent) => {
+                format!("agent {} ({})", agent.info.hostname(), agent.pid.address)
+            }
+        }
+    }
+
+    pub(super) fn evidence(&self, text: &str) -> Evidence {
+        let object = match self.identity {
+            Identity::Master(master) => Object::new("master", master.key, &master.key.to_string()),
+            Identity::Agent(agent) => Object::agent(agent),
+        };
+        object.with(format!("{}: {text}", self.name()))
     }
 }
 
 /// The masters, and the agents that are connected.
-pub(super) fn daemons<'a>(report: &Report, survey: &'a Survey, state: &State) -> Vec<Daemon<'a>> {
-    let daemon = |name, object, version, address: Option<Address>| Daemon {
-        name,
-        object,
+pub(super) fn daemons<'a>(
+    masters: &'a [Master],
+    survey: &'a Survey,
+    state: &'a State,
+) -> Vec<Daemon<'a>> {
+    let daemon = |identity, version: &'a str, address: Option<Address>| Daemon {
+        identity,
         version,
         address,
         vitals: address.and_then(|address| survey.vitals.get(&address)),
@@ -48,38 +70,29 @@ pub(super) fn daemons<'a>(report: &Report, survey: &'a Survey, state: &State) ->
             .and_then(|address| survey.silences.get(&address).copied())
             .unwrap_or_default(),
     };
-    let masters = report.masters.iter().map(|master| {
-        let object = Object::new("master", master.key, &master.key.to_string());
-        daemon(
-            master.to_string(),
-            object,
-            master.version.clone(),
-            Some(master.key),
-        )
-    });
-    let agents = state
-        .agents
-        .values()
-        .filter(|agent| agent.connected)
-        .map(|agent| {
-            let name = format!("agent {} ({})", agent.info.hostname(), agent.pid.address);
-            daemon(
-                name,
-                Object::agent(agent),
-                agent.version.to_string(),
-                agent_address(agent),
-            )
-        });
+    let masters = masters
+        .iter()
+        .map(|master| daemon(Identity::Master(master), &master.version, Some(master.key)));
+    let connected = state.agents.values().filter(|agent| agent.connected);
+    let agents =
+        connected.map(|agent| daemon(Identity::Agent(agent), &agent.version, agent_address(agent)));
     masters.chain(agents).collect()
 }
 
-pub(super) fn check(report: &mut Report, doctor: &Doctor, daemons: &[Daemon<'_>], now: f64) {
+pub(super) fn check(
+    report: &mut Report,
+    doctor: &Doctor,
+    daemons: &[Daemon<'_>],
+    scene: &Scene<'_>,
+) {
+    let sees_all = scene.reader.sees_all;
     clocks(report, daemons, doctor.node.address());
-    certificates(report, daemons, now);
-    read_only_disks(report, daemons);
-    disks(report, daemons);
+    certificates(report, daemons, scene.time());
+    empty_secrets(report, daemons, sees_all && doctor.authenticates_readers);
+    disks::check(report, daemons, sees_all);
     plugins(report, daemons);
     stuck_containers(report, daemons);
+    hidden_volumes(report, daemons, sees_all);
     let mut silent = BTreeMap::<_, Vec<_>>::new();
     for daemon in daemons.iter().filter(|daemon| daemon.vitals.is_none()) {
         silent.entry(daemon.silence).or_default().push(daemon);
@@ -208,7 +221,7 @@ fn stuck_containers(report: &mut Report, daemons: &[Daemon<'_>]) {
 }
 
 /// The paths contain the IDs of frameworks and executors, so they are only for a reader who `sees_all`.
-pub(super) fn hidden_volumes(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
+fn hidden_volumes(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
     let mut evidence = Vec::new();
     for daemon in daemons {
         let Some(vitals) = daemon.vitals else {
@@ -229,29 +242,32 @@ pub(super) fn hidden_volumes(report: &mut Report, daemons: &[Daemon<'_>], sees_a
     );
 }
 
-fn read_only_disks(report: &mut Report, daemons: &[Daemon<'_>]) {
-    let stuck = daemons.iter().filter(|daemon| {
-        daemon
-            .vitals
-            .and_then(|vitals| vitals.disk)
-            .is_some_and(|disk| disk.read_only)
+/// A principal's name is all that it takes to sign in, so anonymous readers do not get it.
+fn empty_secrets(report: &mut Report, daemons: &[Daemon<'_>], shows_names: bool) {
+    let evidence = daemons.iter().filter_map(|daemon| {
+        let principals = &daemon.vitals?.principals_without_secret;
+        if principals.is_empty() {
+            return None;
+        }
+        let names = if shows_names {
+            outcomes::brief(&principals.join(", "))
+        } else {
+            "see its log".to_owned()
+        };
+        let count = counted(principals.len(), "principal");
+        Some(daemon.evidence(&format!("it accepts {count} without a password: {names}")))
     });
     report.add(
-        "disk_read_only",
-        Critical,
-        "Daemons cannot write to their work directories.",
-        stuck.map(|daemon| daemon.evidence("the file system of its --work_dir is read-only")),
-        "Read the kernel's log before you remount it: Linux makes a file system read-only after disk errors. \
-         Meanwhile, 'mesos agent deactivate AGENT' keeps new tasks away from an agent.",
+        "credentials_without_secret",
+        Warning,
+        "Credentials have an empty or missing secret, so anyone can use them.",
+        evidence,
+        "Give them a secret in the master's --credentials or the agent's --http_credentials, and in their clients. Then send the daemon SIGHUP.",
     );
 }
 
-fn some_names(daemons: &[&Daemon<'_>]) -> String {
-    let names: Vec<_> = daemons
-        .iter()
-        .take(3)
-        .map(|daemon| daemon.name.as_str())
-        .collect();
+pub(super) fn some_names(daemons: &[&Daemon<'_>]) -> String {
+    let names: Vec<_> = daemons.iter().take(3).map(|daemon| daemon.name()).collect();
     match daemons.len() - names.len() {
         0 => names.join(", "),
         more => format!("{} and {more} more", names.join(", ")),
@@ -271,22 +287,24 @@ pub(super) fn versions(report: &mut Report, daemons: &[Daemon<'_>]) {
     }
     let versions: BTreeSet<_> = groups.keys().map(|(version, _)| version).collect();
     let builds: BTreeSet<_> = groups.keys().filter_map(|(_, build)| *build).collect();
-    if versions.len() > 1 || builds.len() > 1 {
-        let evidence = groups.iter().map(|((version, build), daemons)| {
+    let is_skewed = versions.len() > 1 || builds.len() > 1;
+    let evidence = groups
+        .iter()
+        .filter(|_| is_skewed)
+        .map(|((version, build), daemons)| {
             format!(
                 "{version}, build {:.12}: {}",
                 build.unwrap_or("unknown"),
                 some_names(daemons)
             )
         });
-        report.add(
+    report.add(
             "version_skew",
             Warning,
             "Daemons run different versions.",
             evidence,
             "Finish the upgrade or the rollback, one machine at a time, as docs/migration.md describes.",
         );
-    }
 }
 
 fn certificates(report: &mut Report, daemons: &[Daemon<'_>], now: f64) {
@@ -316,44 +334,6 @@ fn certificates(report: &mut Report, daemons: &[Daemon<'_>], now: f64) {
         "certificate_expiring",
         severity,
         "TLS certificates need renewal.",
-        evidence,
-        remedy,
-    );
-}
-
-fn disks(report: &mut Report, daemons: &[Daemon<'_>]) {
-    let disks = daemons.iter().filter_map(|daemon| {
-        daemon
-            .vitals?
-            .disk
-            .map(|disk| (disk.used_percent.max(disk.inodes_percent), disk, daemon))
-    });
-    let mut filling: Vec<_> = disks
-        .filter(|(percent, ..)| *percent >= DISK_WARNING_PERCENT)
-        .collect();
-    filling.sort_by(|a, b| b.0.total_cmp(&a.0));
-    let severity = if filling
-        .iter()
-        .any(|(percent, ..)| *percent >= DISK_CRITICAL_PERCENT)
-    {
-        Critical
-    } else {
-        Warning
-    };
-    let evidence = filling.iter().map(|(_, disk, daemon)| {
-        daemon.evidence(&format!(
-            "{:.0} % of the space and {:.0} % of the inodes are used, {:.0} MB are free",
-            disk.used_percent,
-            disk.inodes_percent,
-            disk.free_bytes / 1_048_576.0
-        ))
-    });
-    let remedy = "Free space on the file system of --work_dir. On agents, look for the sandboxes of ended tasks and unused images. \
-        Never delete meta, volumes or a master's replicated_log there.";
-    report.add(
-        "disk_filling",
-        severity,
-        "Disks are nearly full.",
         evidence,
         remedy,
     );

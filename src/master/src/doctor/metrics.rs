@@ -1,4 +1,4 @@
-//! The findings that need no survey, and the waits for offers, as series for Prometheus.
+//! The findings and the waits for offers, as series for Prometheus.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,7 +29,13 @@ pub(super) fn install(metrics: &Metrics, doctor: &Arc<Doctor>) {
             &doctor,
             &doctor.scene(&state, &state, None, &reader),
         );
-        for (id, count) in report.counts {
+        // A scrape asks no other daemon, so the remaining findings are those of the latest round.
+        let mut counts = BTreeMap::new();
+        if state.is_leading() {
+            counts.extend(doctor.counts.borrow().iter().copied());
+        }
+        counts.extend(report.counts);
+        for (id, count) in counts {
             all.family("mesos_master_findings", Kind::Gauge, HELP)
                 .set(Labels::new([("finding", id)]), count as f64);
         }

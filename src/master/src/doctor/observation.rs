@@ -13,7 +13,7 @@ use super::evidence::{service_label, task_name};
 use super::scene::Scene;
 use super::{blocked, schedulers};
 
-fn all_frameworks(state: &State) -> impl Iterator<Item = &Framework> {
+pub(super) fn all_frameworks(state: &State) -> impl Iterator<Item = &Framework> {
     let completed = state.completed_frameworks.iter().map(|(_, one)| one);
     state.frameworks.values().chain(completed).map(|one| &**one)
 }
@@ -116,7 +116,11 @@ pub(super) fn observe<'a>(scene: &Scene<'a>) -> Observation<'a> {
         launches_rejected: schedulers::rejections(scene, framework),
         ..Default::default()
     });
-    let tasks = notable_tasks(scene);
+    let tasks = if scene.skips_tasks {
+        Vec::new()
+    } else {
+        notable_tasks(scene)
+    };
     let agents = scene
         .state
         .agents

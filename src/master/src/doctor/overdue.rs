@@ -30,10 +30,12 @@ fn tasks<'a>(
     wanted: fn(&Task) -> bool,
 ) -> impl Iterator<Item = (&'a Framework, &'a Task, &'a Agent)> {
     let agents = &scene.state.agents;
+    let skips_tasks = scene.skips_tasks;
     scene
         .visible
         .frameworks
         .values()
+        .take_while(move |_| !skips_tasks)
         .flat_map(move |framework| {
             framework
                 .tasks

@@ -1,49 +1,64 @@
-//! Frameworks that have stopped launching. The master cannot tell an idle scheduler from one whose tasks fit no offer,
+//! Frameworks that want offers and launch nothing. The master cannot tell an idle scheduler from one whose tasks fit no offer,
 //! so they are named as not checked, which leaves the exit status alone.
 
-use std::cmp::Reverse;
 use std::time::Duration;
 
 use master_core::state::Framework;
 
-use super::report::Report;
+use super::report::{Report, span};
 use super::scene::{Scene, named};
 
 /// In ping timeouts.
 const SHORTEST: u32 = 4;
 const LONGEST: Duration = Duration::from_secs(86_400);
-const MOST_NAMED: usize = 10;
 
-/// It runs nothing, has not suppressed offers, and has declined some since its last launch.
+/// It has not suppressed offers, and has declined some since its last launch.
 fn is_quiet(framework: &Framework) -> bool {
     framework.active
-        && framework.tasks.is_empty()
         && !framework.roles.is_subset(&framework.suppressed_roles)
         && framework.last_decline > framework.last_launch
 }
 
+/// For how long it may have had work, and the sign of that.
+fn sign_of_work(scene: &Scene<'_>, framework: &Framework) -> Option<(Duration, &'static str)> {
+    if let Some(revive) = framework.unused_revive {
+        return Some((
+            scene.since(revive),
+            "declines its offers, and has launched nothing since it revived",
+        ));
+    }
+    if !framework.tasks.is_empty() {
+        return None;
+    }
+    if let Some(launch) = framework.last_launch {
+        return Some((
+            scene.since(launch),
+            "runs nothing, declines its offers, and last launched",
+        ));
+    }
+    let subscribed = framework.registered_time.max(framework.reregistered_time);
+    let age = Duration::try_from_secs_f64(scene.time() - subscribed.as_secs_f64()).ok()?;
+    Some((
+        age,
+        "declines its offers, and has launched nothing since it subscribed",
+    ))
+}
+
 pub(super) fn check(report: &mut Report, scene: &Scene<'_>) {
     let period = scene.ping_timeout * SHORTEST..LONGEST;
-    let frameworks = scene
-        .visible
-        .frameworks
-        .values()
-        .filter(|one| scene.reader.sees_all && is_quiet(one));
+    let frameworks = scene.visible.frameworks.values();
     let mut quiet: Vec<_> = frameworks
-        .filter_map(|one| Some((one.last_launch?, one)))
-        .filter(|(launch, _)| period.contains(&scene.since(*launch)))
+        .filter(|framework| scene.reader.sees_all && is_quiet(framework))
+        .filter_map(|framework| Some((sign_of_work(scene, framework)?, framework)))
+        .filter(|((age, _), _)| period.contains(age))
         .collect();
-    quiet.sort_by_key(|(launch, _)| Reverse(*launch));
-    report.not_checked.extend(quiet.iter().take(MOST_NAMED).map(|(launch, framework)| {
+    quiet.sort_by_key(|((age, _), _)| *age);
+    let lines = quiet.iter().map(|((age, sign), framework)| {
         format!(
-            "whether {} is idle or stuck: it runs nothing, declines its offers, and last launched {} ago. If it has work, see 'mesos explain offers'",
+            "whether {} is idle or stuck: it {sign} {} ago. If it has work, see 'mesos explain offers'",
             named(framework),
-            scene.ago(*launch)
+            span(age.as_secs_f64())
         )
-    }));
-    if let more @ 1.. = quiet.len().saturating_sub(MOST_NAMED) {
-        report
-            .not_checked
-            .push(format!("the same for {more} more frameworks"));
-    }
+    });
+    report.add_not_checked(lines, "framework");
 }

@@ -6,17 +6,19 @@ use serde::Serialize;
 
 use super::evidence::Evidence;
 use super::history::Excerpt;
-use super::scene::Scene;
+use super::scene::{Scene, counted};
 use super::work::Work;
 use super::{
-    Doctor, Survey, contact, countdowns, hosts, machines, masters, overdue, quiet, schedulers,
-    starvation, workload,
+    Doctor, Survey, contact, countdowns, hosts, limits, machines, masters, overdue, quiet,
+    schedulers, starvation, workload,
 };
 use crate::views::viewer::Viewer;
 
 /// Lines of evidence for one finding; the rest are counted.
 const MOST_EVIDENCE: usize = 50;
 pub(super) const MOST_OBJECTS: usize = 1000;
+/// Lines of one kind under "Not checked".
+const MOST_NOT_CHECKED: usize = 10;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -74,6 +76,19 @@ impl Reader {
 }
 
 impl Report {
+    /// Adds lines of one kind, each about one `noun`.
+    pub(super) fn add_not_checked(&mut self, lines: impl IntoIterator<Item = String>, noun: &str) {
+        let mut lines = lines.into_iter().fuse();
+        self.not_checked
+            .extend(lines.by_ref().take(MOST_NOT_CHECKED));
+        if let more @ 1.. = lines.count() {
+            self.not_checked.push(format!(
+                "the same for {}",
+                counted(more, &format!("more {noun}"))
+            ));
+        }
+    }
+
     /// Adds a finding if there is evidence for it.
     pub(super) fn add(
         &mut self,
@@ -144,14 +159,21 @@ impl Doctor {
         survey: Option<&'a Survey>,
         reader: &'a Reader,
     ) -> Scene<'a> {
+        let now = self.handle.delays().clock().now();
+        let is_settled = self
+            .settled
+            .borrow()
+            .as_ref()
+            .is_some_and(|settled| settled.holds(state, now.instant));
         Scene {
             state,
             visible,
             survey,
-            now: self.handle.delays().clock().now(),
+            now,
             ping_timeout: self.ping_timeout,
             removal_limit: self.removal_limit.as_deref(),
             reader,
+            skips_tasks: is_settled,
         }
     }
 
@@ -167,16 +189,16 @@ impl Doctor {
         };
         masters::check(&mut report, self, survey, &state);
         machines::master_behind(&mut report, self);
-        let daemons = machines::daemons(&report, survey, &state);
-        machines::check(&mut report, self, &daemons, scene.time());
-        machines::hidden_volumes(&mut report, &daemons, scene.reader.sees_all);
+        let masters = report.masters.clone();
+        let daemons = machines::daemons(&masters, survey, &state);
+        machines::check(&mut report, self, &daemons, &scene);
         if state.is_leading() {
             check_history(&mut report, self, &scene);
             workload::hoarded_offers(&mut report, &scene);
             quiet::check(&mut report, &scene);
             hosts::check(&mut report, self, &scene);
             hosts::unused(&mut report, &scene);
-            workload::limits(&mut report, &scene);
+            limits::check(&mut report, &scene, self.adaptive_offers);
             starvation::check(&mut report, &scene, survey.offers.as_ref());
             if !self.adaptive_offers {
                 starvation::subroles(&mut report, &scene);

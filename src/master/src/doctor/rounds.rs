@@ -10,6 +10,7 @@ use master_core::State;
 
 use super::history::History;
 use super::report::Reader;
+use super::settled::Settled;
 use super::{Doctor, Survey, agent_address, probe, starvation};
 
 /// The pause after a round is this many times its work, which keeps the rounds below 0.5 % of one CPU.
@@ -73,6 +74,8 @@ impl Doctor {
                 .and_then(|state| state.elected_time);
             if std::mem::replace(&mut term, elected) != elected {
                 self.history.send_replace(History::default());
+                self.counts.send_replace(Vec::new());
+                self.settled.send_replace(None);
                 (sweep, offers) = (Sweep::new(), None);
             }
             if term.is_none() {
@@ -124,11 +127,18 @@ impl Doctor {
     /// Returns the time that it took.
     fn record(&self, survey: &Survey, shows_messages: bool) -> Duration {
         let began = Instant::now();
-        let report = self.report(survey, &Reader::unrestricted(shows_messages), None);
+        let reader = Reader::unrestricted(shows_messages);
+        let state = self.handle.state();
+        let scene = self.scene(&state, &state, Some(survey), &reader);
+        if !scene.skips_tasks {
+            self.settled.send_replace(Settled::review(&scene));
+        }
+        let report = self.report(survey, &reader, None);
         let mut changes = Vec::new();
         if report.complete {
             self.history
                 .send_modify(|history| changes = history.record(&report.findings, vitals::time()));
+            self.counts.send_replace(report.counts);
         }
         for episode in changes {
             tracing::info!("{episode}");

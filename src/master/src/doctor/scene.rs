@@ -20,6 +20,8 @@ pub(super) struct Scene<'a> {
     pub(super) ping_timeout: Duration,
     pub(super) removal_limit: Option<&'a str>,
     pub(super) reader: &'a Reader,
+    /// The tasks are known to give no finding; see [`super::settled`].
+    pub(super) skips_tasks: bool,
 }
 
 impl<'a> Scene<'a> {

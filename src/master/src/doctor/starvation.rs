@@ -34,13 +34,15 @@ enum Conduct {
     Declines,
 }
 
-/// A framework that waits for resources which others are offered and do not use.
+/// A framework that waits for resources which others are offered or guaranteed, and do not use.
 pub(super) struct Starved {
     framework: FrameworkId,
     role: String,
     since: Instant,
     /// With the number of agents, most first.
     rivals: Vec<((Conduct, FrameworkId), usize)>,
+    /// The number of agents whose free resources are kept for guarantees.
+    kept_for_guarantees: usize,
 }
 
 /// Why frameworks get no offers.
@@ -114,8 +116,13 @@ fn starved(explainer: &Explainer, smallest_task: &Resources, limit: Duration) ->
     let examine = |(framework, role, since): (&Framework, &str, Instant)| {
         let question = explainer.ask(framework, role, smallest_task)?;
         let mut counts = BTreeMap::new();
+        let mut kept_for_guarantees = 0;
         for agent in &agents {
-            match idle_rival(explainer, explainer.cause(&question, agent), limit) {
+            let cause = explainer.cause(&question, agent);
+            if matches!(cause, Cause::Allocator(Reason::Headroom { .. })) {
+                kept_for_guarantees += 1;
+            }
+            match idle_rival(explainer, cause, limit) {
                 Some((Conduct::Declines, _)) if in_use.contains(&agent.id) => {}
                 Some(rival) => *counts.entry(rival).or_insert(0) += 1,
                 None => {}
@@ -126,11 +133,12 @@ fn starved(explainer: &Explainer, smallest_task: &Resources, limit: Duration) ->
             .filter(|((_, id), _)| *id != framework.id)
             .collect();
         rivals.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
-        (!rivals.is_empty()).then(|| Starved {
+        (!rivals.is_empty() || kept_for_guarantees > 0).then(|| Starved {
             framework: framework.id.clone(),
             role: role.to_owned(),
             since,
             rivals,
+            kept_for_guarantees,
         })
     };
     waits.into_iter().filter_map(examine).collect()
@@ -205,41 +213,46 @@ pub(super) fn check(report: &mut Report, scene: &Scene<'_>, offers: Option<&Offe
             .push("Blocked offers: only some of the frameworks were examined.".to_owned());
     }
     let frameworks = &scene.visible.frameworks;
-    let evidence = starved.iter().filter_map(
-        |Starved {
-             framework,
-             role,
-             since,
-             rivals,
-         }| {
-            // The survey may be older than an offer that has ended the wait.
-            let framework = frameworks
-                .get(framework)
-                .filter(|framework| framework.waits.get(role) == Some(since))?;
-            let describe = |((conduct, id), agents): &((Conduct, FrameworkId), usize)| {
-                let rival = frameworks
-                    .get(id)
-                    .map_or("another framework".to_owned(), |rival| named(rival));
-                let verb = if *conduct == Conduct::Holds {
-                    "holds"
-                } else {
-                    "declines its offers, and is first in line for"
+    behind_guarantees(report, scene, starved);
+    let evidence = starved
+        .iter()
+        .filter(|wait| !wait.rivals.is_empty())
+        .filter_map(
+            |Starved {
+                 framework,
+                 role,
+                 since,
+                 rivals,
+                 ..
+             }| {
+                // The survey may be older than an offer that has ended the wait.
+                let framework = frameworks
+                    .get(framework)
+                    .filter(|framework| framework.waits.get(role) == Some(since))?;
+                let describe = |((conduct, id), agents): &((Conduct, FrameworkId), usize)| {
+                    let rival = frameworks
+                        .get(id)
+                        .map_or("another framework".to_owned(), |rival| named(rival));
+                    let verb = if *conduct == Conduct::Holds {
+                        "holds"
+                    } else {
+                        "declines its offers, and is first in line for"
+                    };
+                    format!("{rival} {verb} {}", counted(*agents, "agent"))
                 };
-                format!("{rival} {verb} {}", counted(*agents, "agent"))
-            };
-            let mut parts: Vec<_> = rivals.iter().take(MOST_NAMED).map(describe).collect();
-            if rivals.len() > MOST_NAMED {
-                parts.push(format!("and {} more", rivals.len() - MOST_NAMED));
-            }
-            let text = format!(
-                "{} in role {role} has waited {} for an offer: {}",
-                named(framework),
-                scene.ago(*since),
-                parts.join("; ")
-            );
-            Some(Object::framework(framework).with(text))
-        },
-    );
+                let mut parts: Vec<_> = rivals.iter().take(MOST_NAMED).map(describe).collect();
+                if rivals.len() > MOST_NAMED {
+                    parts.push(format!("and {} more", rivals.len() - MOST_NAMED));
+                }
+                let text = format!(
+                    "{} in role {role} has waited {} for an offer: {}",
+                    named(framework),
+                    scene.ago(*since),
+                    parts.join("; ")
+                );
+                Some(Object::framework(framework).with(text))
+            },
+        );
     report.add(
         "frameworks_starved",
         Warning,
@@ -248,6 +261,21 @@ pub(super) fn check(report: &mut Report, scene: &Scene<'_>, offers: Option<&Offe
         "Make all schedulers, not only those named, decline what they hold and SUPPRESS when they have no work, give the role a guarantee, \
         or run the masters with --offer_policy=adaptive if they lack it. 'mesos explain offers FRAMEWORK' has the details.",
     );
+}
+
+/// An unused guarantee is no fault, but the master cannot see whether work waits behind it.
+fn behind_guarantees(report: &mut Report, scene: &Scene<'_>, starved: &[Starved]) {
+    let held_back = starved
+        .iter()
+        .filter(|wait| scene.reader.sees_all && wait.kept_for_guarantees > 0);
+    let lines = held_back.filter_map(|wait| {
+        let framework = scene.visible.frameworks.get(&wait.framework)?;
+        Some(format!(
+            "whether {} has work waiting: role {} is not offered the free resources of {}, which are kept for quota guarantees. See 'mesos role list'",
+            named(framework), wait.role, counted(wait.kept_for_guarantees, "agent")
+        ))
+    });
+    report.add_not_checked(lines, "framework");
 }
 
 /// Only the adaptive policy applies a role's quota to the offers of its subroles.

@@ -5,6 +5,7 @@ use master_core::state::Framework;
 use outcomes::{Assessment, Cause, Check, Question, Subject, Verdict};
 
 use super::evidence::{Evidence, Object};
+use super::exits;
 use super::observation::observe;
 use super::report::Severity::Warning;
 use super::report::{Report, span};
@@ -18,13 +19,22 @@ const STARTUP_SECONDS: f64 = 600.0;
 pub(super) struct Work<'a> {
     scene: &'a Scene<'a>,
     assessment: Assessment,
+    /// About tasks that keep exiting with status 0, and may be jobs.
+    unclear_exits: Vec<Check>,
 }
 
 impl<'a> Work<'a> {
     pub(super) fn assess(scene: &'a Scene<'a>) -> Self {
+        let observation = observe(scene);
+        let mut assessment = outcomes::assess(&observation);
+        let (loops, unclear_exits): (Vec<_>, Vec<_>) = exits::find(&observation)
+            .into_iter()
+            .partition(|check| check.verdict == Verdict::Failed);
+        assessment.checks.extend(loops);
         Self {
             scene,
-            assessment: outcomes::assess(&observe(scene)),
+            assessment,
+            unclear_exits,
         }
     }
 
@@ -112,6 +122,13 @@ impl<'a> Work<'a> {
     }
 
     pub(super) fn services(&self, report: &mut Report) {
+        let unclear = self.unclear_exits.iter().map(|check| {
+            format!(
+                "whether {} is meant to exit: {}",
+                check.subject, check.detail
+            )
+        });
+        report.add_not_checked(unclear, "service");
         report.add(
             "crash_loop",
             Warning,

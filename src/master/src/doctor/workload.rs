@@ -94,7 +94,8 @@ pub(super) fn quota(report: &mut Report, state: &State, viewer: &Viewer) {
         })
         .collect();
     let mut shared = ResourceQuantities::new();
-    for agent in state.agents.values() {
+    let has_guarantees = lacking.values().any(|lacking| !lacking.is_empty());
+    for agent in state.agents.values().take_while(|_| has_guarantees) {
         let usable = if agent.active {
             agent.total_resources.non_revocable()
         } else {
@@ -149,6 +150,14 @@ fn has_user(state: &State, role: &str, resource: &Resource) -> bool {
 pub(super) fn reservations(report: &mut Report, state: &State, viewer: &Viewer) {
     let (mut reservations, mut volumes) = (Vec::new(), Vec::new());
     for agent in state.agents.values() {
+        let is_unusable = |resource: &Resource| {
+            resource
+                .reservation_role()
+                .is_some_and(|role| !has_user(state, role, resource))
+        };
+        if !agent.total_resources.iter().any(is_unusable) {
+            continue;
+        }
         let host = agent.info.hostname();
         for (role, reserved) in agent.total_resources.reservations() {
             let unusable = reserved.filter(|resource| {
@@ -188,47 +197,5 @@ pub(super) fn reservations(report: &mut Report, state: &State, viewer: &Viewer) 
         "No framework can use these persistent volumes.",
         volumes,
         remedy,
-    );
-}
-
-/// Such a framework is still offered what the limit allows, and looks idle when it declines.
-pub(super) fn limits(report: &mut Report, scene: &Scene<'_>) {
-    let frameworks = scene
-        .visible
-        .frameworks
-        .values()
-        .filter(|framework| framework.active && scene.reader.sees_all);
-    let evidence = frameworks
-        .take_while(|_| !scene.state.quota_configs.is_empty())
-        .filter_map(|framework| {
-            let task = framework
-                .completed_tasks
-                .iter()
-                .last()
-                .filter(|_| framework.tasks.is_empty())?;
-            let role = task.role().filter(|role| {
-                framework.roles.contains(*role) && !framework.suppressed_roles.contains(*role)
-            })?;
-            let config = scene
-                .state
-                .quota_configs
-                .iter()
-                .find(|config| config.role == role)?;
-            let needed = task.resources.non_revocable().unreserved().quantities();
-            let (name, limit) = config
-                .limits
-                .iter()
-                .find(|(name, limit)| needed.get(name.as_str()).value() > limit.value)?;
-            Some(Object::framework(framework).with(format!(
-            "{} runs nothing; role {role} is limited to {} {name}, and its last task {} needed {}",
-            named(framework), limit.value, task.id, needed.get(name.as_str())
-        )))
-        });
-    report.add(
-        "quota_too_low",
-        Warning,
-        "Quota limits are below the size of a single task.",
-        evidence,
-        "Raise the limit with 'mesos quota set', or make the tasks smaller.",
     );
 }

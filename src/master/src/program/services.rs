@@ -107,7 +107,7 @@ impl Services<'_> {
                 membership.clone(),
                 flags,
                 work_dir,
-                (plugins, &metrics),
+                (plugins, &metrics, authenticator.passwords()),
             )?,
             authenticator,
             proxy_credentials: flags.security.agent_proxy_credentials,

@@ -1,0 +1,92 @@
+//! Findings about the file systems of all daemons.
+
+use daemon::vitals::{Directory, Disk};
+
+use super::machines::{Daemon, some_names};
+use super::report::Report;
+use super::report::Severity::{Critical, Warning};
+
+const WARNING_PERCENT: f64 = 90.0;
+const CRITICAL_PERCENT: f64 = 98.0;
+
+/// Paths are only for a reader who `sees_all`.
+pub(super) fn check(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
+    read_only_disks(report, daemons);
+    filling_disks(report, daemons, sees_all);
+    let timed_out = daemons
+        .iter()
+        .filter(|daemon| daemon.vitals.is_some_and(|vitals| vitals.disks_timed_out));
+    let timed_out: Vec<_> = timed_out.collect();
+    if !timed_out.is_empty() {
+        report.not_checked.push(format!(
+            "Disks for volumes and images of {}: a file system did not respond.",
+            some_names(&timed_out)
+        ));
+    }
+}
+
+fn fullness(disk: &Disk) -> f64 {
+    disk.used_percent.max(disk.inodes_percent)
+}
+
+fn filling_disks(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
+    let mut filling = Vec::new();
+    for daemon in daemons {
+        let Some(vitals) = daemon.vitals else {
+            continue;
+        };
+        let work = vitals.disk.iter().map(|disk| (disk, None, daemon));
+        let others = vitals
+            .other_disks
+            .iter()
+            .map(|other| (&other.usage, Some(&other.directory), daemon));
+        filling.extend(
+            work.chain(others)
+                .filter(|(disk, ..)| fullness(disk) >= WARNING_PERCENT),
+        );
+    }
+    filling.sort_by(|(one, ..), (other, ..)| fullness(other).total_cmp(&fullness(one)));
+    let is_critical = filling
+        .iter()
+        .any(|(disk, ..)| fullness(disk) >= CRITICAL_PERCENT);
+    let evidence = filling.iter().map(|(disk, directory, daemon)| {
+        let place = match directory {
+            Some(Directory { purpose, path }) if sees_all => {
+                format!(" on the file system of {purpose} ({path})")
+            }
+            Some(Directory { purpose, .. }) => format!(" on the file system of {purpose}"),
+            None => String::new(),
+        };
+        daemon.evidence(&format!(
+            "{:.0} % of the space and {:.0} % of the inodes are used, {:.0} MB are free{place}",
+            disk.used_percent,
+            disk.inodes_percent,
+            disk.free_bytes / 1_048_576.0
+        ))
+    });
+    report.add(
+        "disk_filling",
+        if is_critical { Critical } else { Warning },
+        "Disks are nearly full.",
+        evidence,
+        "Free space on the named file system, or else on that of --work_dir. On agents, look for the sandboxes of ended tasks and unused images. \
+         Never delete meta, volumes or a master's replicated_log there.",
+    );
+}
+
+fn read_only_disks(report: &mut Report, daemons: &[Daemon<'_>]) {
+    let stuck = daemons.iter().filter(|daemon| {
+        daemon
+            .vitals
+            .and_then(|vitals| vitals.disk)
+            .is_some_and(|disk| disk.read_only)
+    });
+    report.add(
+        "disk_read_only",
+        Critical,
+        "Daemons cannot write to their work directories.",
+        stuck.map(|daemon| daemon.evidence("the file system of its --work_dir is read-only")),
+        "Read the kernel's log before you remount it: Linux makes a file system read-only after disk errors. \
+         Meanwhile, 'mesos agent deactivate AGENT' keeps new tasks away from an agent.",
+    );
+}
