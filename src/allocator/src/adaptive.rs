@@ -58,7 +58,7 @@ pub(crate) struct Adaptive {
     returned: BTreeMap<AgentKey, Vec<FrameworkKey>>,
     /// The agents on which a task has ended in this interval.
     freed: BTreeSet<AgentKey>,
-    /// For whom an agent's offers were rescinded, or its fragments have added up, in this interval, until it responds.
+    /// For whom an agent's offers were rescinded in this interval, until it responds.
     earmarked: BTreeMap<AgentKey, Client>,
     prompt_offers: usize,
     ended_tasks: usize,
@@ -115,6 +115,7 @@ impl Adaptive {
             |habit: &Habit| habit.has_backlog(self.now) || habit.place_at_end(resources).is_some();
         match self.earmarked.get(&agent) {
             Some(waiting) => *waiting != client,
+            None if self.turns.handed_to(agent) == Some(client) => is_prompt && has_declined(),
             // A client that holds its offers would split the agent again, so it gets it when the turn releases it.
             None if self.turns.keeps(client, agent) => {
                 let is_busy = |habit: &Habit| {

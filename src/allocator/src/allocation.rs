@@ -99,7 +99,15 @@ impl Allocator {
         if !shortlist.has_open() && exempt.is_empty() {
             return held_back;
         }
-        pass.withheld = self.withheld_from_all(key);
+        if let Some(client) = self.first_in_turn(key)
+            && let Some(role) = self.roles.get(&client.0)
+        {
+            let usable = pass.usable(key, &available, &role.name);
+            self.offer_to(key, client, &usable, pass);
+            held_back |= shortlist.review(self, pass.ledger.as_ref(), client.0);
+            let Some(left) = self.supply(key, pass) else { return false };
+            available = left;
+        }
         let ask = if self.changed.contains(&key) { Ask::Everyone } else { ask };
         let mut demoted = Vec::new();
         for role in self.role_order(pass).iter() {

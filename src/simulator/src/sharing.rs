@@ -27,7 +27,7 @@ const DEADLINE_SECONDS: u64 = 300;
 
 /// Adds a quota limit to some generated scenarios, and the contest to a few.
 pub fn add_sharing(scenario: &mut Scenario, random: &mut Random) {
-    scenario.cluster += random.maybe(40, " contest");
+    scenario.cluster += random.maybe(100, " contest");
     if random.one_in(8) {
         let (at, _) = scenario.steps[random.below(scenario.steps.len() as u64) as usize];
         let role = random.pick(&["a", "b"]);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use resources::{ResourceQuantities, Resources};
 
-use super::backoff::{Backoff, Claims};
+use super::backoff::{Backoff, Claims, GRACE};
 use super::is_usable;
 use super::turns::LastTurns;
 use crate::ids::AgentKey;
@@ -33,7 +33,6 @@ pub(super) struct Habit {
     /// The time of the first offer after its latest response.
     unanswered: Option<Duration>,
     was_slow: bool,
-    pub(super) last_response: Duration,
     last_launch: Option<Duration>,
     /// Whether it has left a usable offer unused since then.
     has_declined: bool,
@@ -93,7 +92,6 @@ impl Habit {
     }
 
     pub(super) fn record_response(&mut self, now: Duration) {
-        self.last_response = now;
         if let Some(since) = self.unanswered.take() {
             self.was_slow = now > since + SLOW;
         }
@@ -122,9 +120,11 @@ impl Habit {
         self.last_launch.is_some_and(|launch| launch >= time)
     }
 
-    /// Whether it has launched on its latest usable offer, and quickly.
+    /// Whether it has launched on its latest usable offer, and holds none.
     pub(super) fn uses_its_offers(&self, now: Duration) -> bool {
-        self.last_launch.is_some() && !self.has_declined && !self.is_slow(now)
+        self.last_launch.is_some()
+            && !self.has_declined
+            && self.unanswered.is_none_or(|since| now < since + GRACE)
     }
 
     pub(super) fn record_decline(

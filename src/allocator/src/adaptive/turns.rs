@@ -10,10 +10,12 @@ mod withheld;
 
 use std::collections::BTreeMap;
 
+use resources::ResourceQuantities;
+
 pub(crate) use withheld::Withheld;
 
 use super::backoff::GRACE;
-use super::{Client, HeldOffer, is_usable};
+use super::{Client, HeldOffer};
 use crate::allocator::Allocator;
 use crate::ids::AgentKey;
 
@@ -45,9 +47,19 @@ struct Turn {
     /// What it has left idle. The whole cluster for one interval is 1.
     cost: f64,
     /// The client holds only fragments. They count toward its share and its guarantee, so the order would never let it have more.
-    /// This turn therefore withholds agents from everybody, and ends by offering it one.
+    /// It therefore goes first on the agents of this turn, which ends with a [`Handover`].
     overrides_order: bool,
 }
+
+/// An agent that only one client is offered. That lasts long enough for it to return its offers there and get them back merged.
+#[derive(Clone, Debug)]
+struct Handover {
+    agent: AgentKey,
+    client: Client,
+    until: u64,
+}
+
+const HANDOVER_INTERVALS: u64 = 3;
 
 /// How far one agent of a turn has come.
 struct Progress {
@@ -67,6 +79,7 @@ pub(super) struct Turns {
     next_regular: u64,
     /// Spares a client that has shown demand the wait for its regular turn. It ends with a launch.
     requested: Option<Turn>,
+    handovers: Vec<Handover>,
 }
 
 /// When a client last had each kind of turn.
@@ -84,40 +97,65 @@ impl Turns {
         turns.filter(move |turn| turn.client == client)
     }
 
+    pub(super) fn handed_to(&self, agent: AgentKey) -> Option<Client> {
+        let handover = self
+            .handovers
+            .iter()
+            .find(|handover| handover.agent == agent);
+        handover.map(|handover| handover.client)
+    }
+
     pub(super) fn keeps(&self, client: Client, agent: AgentKey) -> bool {
         self.of(client).any(|turn| turn.agents.contains_key(&agent))
     }
 }
 
 impl Allocator {
-    /// Decides whether a regular turn that has just begun overrides the order.
+    /// Decides whether the turns that have just begun override the order.
     pub(super) fn review_held_fragments(&mut self, offers: &[HeldOffer<'_>]) {
         self.change_turns(|allocator, turns| {
-            if let Some(turn) = turns.regular.as_mut().filter(|turn| turn.age == 0) {
+            let all = turns.regular.iter_mut().chain(&mut turns.requested);
+            for turn in all.filter(|turn| turn.age == 0) {
+                let held = allocator.held_fragments(turn.client, offers);
                 turn.overrides_order =
-                    allocator.holds_only_fragments(turn.client, offers) == Some(true);
+                    held.is_some_and(|held| allocator.is_below_another_without(turn.client, held));
             }
         });
     }
 
-    /// Offers beyond a fair share are rescinded after [`GRACE`], so a client with older ones is not above its share.
-    fn holds_only_fragments(&self, client: Client, offers: &[HeldOffer<'_>]) -> Option<bool> {
-        let adaptive = self.adaptive.as_ref()?;
-        if adaptive.now < adaptive.habits.get(&client)?.last_response + GRACE {
-            return Some(false);
-        }
-        let mut has_old_fragment = false;
+    /// The sum of the client's offers, if it holds on to them and none is a whole agent.
+    fn held_fragments(
+        &self,
+        client: Client,
+        offers: &[HeldOffer<'_>],
+    ) -> Option<ResourceQuantities> {
+        let mut held = ResourceQuantities::new();
+        let mut has_old_offer = false;
         for offer in offers
             .iter()
             .filter(|offer| self.client(offer.framework, offer.role) == Some(client))
         {
             if offer.resources.cpus() == self.agent(offer.agent)?.total.cpus() {
-                return Some(false);
+                return None;
             }
-            has_old_fragment |=
-                offer.age > GRACE && is_usable(&offer.resources.scalar_quantities());
+            held += &offer.resources.scalar_quantities();
+            has_old_offer |= offer.age > GRACE / 2;
         }
-        Some(has_old_fragment)
+        has_old_offer.then_some(held)
+    }
+
+    /// Whether the client would not have the largest share if it returned `held`.
+    fn is_below_another_without(&self, client: Client, held: ResourceQuantities) -> bool {
+        let moved = (held, ResourceQuantities::new());
+        self.roles.iter().any(|(key, role)| {
+            if *key != client.0 {
+                return !self
+                    .role_sorter
+                    .exceeds(client.0, *key, &moved, &self.totals);
+            }
+            let mut others = role.frameworks.iter().filter(|other| **other != client.1);
+            others.any(|other| !role.sorter.exceeds(client.1, *other, &moved, &self.totals))
+        })
     }
 
     /// A task has ended on the agent.
@@ -140,13 +178,20 @@ impl Allocator {
     /// To be called at the start of an interval. Turns begin only while tasks end, so an idle cluster has none.
     pub(super) fn advance_turns(&mut self, have_tasks_ended: bool) {
         self.change_turns(|allocator, turns| {
-            if let Some(ended) = turns.regular.take_if(|turn| !allocator.continue_turn(turn)) {
+            turns
+                .handovers
+                .retain(|handover| allocator.intervals < handover.until);
+            if let Some(ended) = turns
+                .regular
+                .take_if(|turn| !allocator.continue_turn(turn, &mut turns.handovers))
+            {
                 let period =
                     ((ended.cost * PERIOD_PER_COST) as u64).clamp(SHORTEST_PERIOD, LONGEST_PERIOD);
                 turns.next_regular = allocator.intervals + period.saturating_sub(ended.age).max(1);
             }
             turns.requested.take_if(|turn| {
-                allocator.has_just_launched(turn.client) || !allocator.continue_turn(turn)
+                allocator.has_just_launched(turn.client)
+                    || !allocator.continue_turn(turn, &mut turns.handovers)
             });
             if !have_tasks_ended || allocator.frameworks.len() < 2 {
                 return;
@@ -198,7 +243,7 @@ impl Allocator {
     }
 
     /// Narrows the turn to the agents with the most room. Returns whether it goes on.
-    fn continue_turn(&mut self, turn: &mut Turn) -> bool {
+    fn continue_turn(&mut self, turn: &mut Turn, handovers: &mut Vec<Handover>) -> bool {
         turn.age += 1;
         turn.width = turn
             .width
@@ -245,11 +290,12 @@ impl Allocator {
             return goes_on;
         };
         let is_released = !goes_on || !turn.agents.contains_key(&best.key);
-        if turn.overrides_order
-            && is_released
-            && let Some(adaptive) = &mut self.adaptive
-        {
-            adaptive.earmarked.insert(best.key, turn.client);
+        if turn.overrides_order && is_released && wants_offers {
+            handovers.push(Handover {
+                agent: best.key,
+                client: turn.client,
+                until: self.intervals + HANDOVER_INTERVALS,
+            });
             return false;
         }
         goes_on && !best.is_empty

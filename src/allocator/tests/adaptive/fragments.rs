@@ -28,8 +28,9 @@ const DEPLOYER: Team = Team {
 /// Longer than a subscription counts as demand.
 const QUIET_SECONDS: f64 = 64.0;
 
+/// No task uses disk, so whoever holds the remnants has the largest share.
 fn cluster(agents: usize, commands: &[&str]) -> Model {
-    Model::with_agents("adaptive", agents, "cpus:8;mem:8192", commands)
+    Model::with_agents("adaptive", agents, "cpus:8;mem:8192;disk:1000", commands)
 }
 
 fn full_cluster(agents: usize, commands: &[&str]) -> Model {

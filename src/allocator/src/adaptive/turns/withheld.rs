@@ -53,11 +53,12 @@ impl Allocator {
         ledger: Option<&Ledger>,
     ) -> Option<Withheld> {
         let turns = &self.adaptive.as_ref()?.turns;
-        let age = turns.of(client).map(|turn| turn.age).min()?;
-        let role = self.roles.get(&client.0)?.name.clone();
-        if turns.keeps(client, agent) {
-            return Some(Withheld::Agent(role));
+        let role = || Some(self.roles.get(&client.0)?.name.clone());
+        if turns.keeps(client, agent) || turns.handed_to(agent) == Some(client) {
+            return role().map(Withheld::Agent);
         }
+        let age = turns.of(client).map(|turn| turn.age).min()?;
+        let role = role()?;
         let ledger = ledger.filter(|_| age < QUOTA_INTERVALS)?;
         let counted = usable.filter(counts);
         let allowed = ledger.within_limits(&role, &counted, &Default::default());
@@ -65,15 +66,18 @@ impl Allocator {
         is_cut.then_some(Withheld::Quota(role))
     }
 
-    /// What is withheld of the agent from all clients, beyond guarantees.
-    pub(crate) fn withheld_from_all(&mut self, agent: AgentKey) -> Option<Withheld> {
-        let turn = self.adaptive.as_ref()?.turns.regular.as_ref()?;
-        if !turn.overrides_order || !turn.agents.contains_key(&agent) {
-            return None;
-        }
-        self.changed.insert(agent);
-        Some(Withheld::Agent(
-            self.roles.get(&turn.client.0)?.name.clone(),
-        ))
+    /// The client that goes first on the agent, whatever its share. Only guarantees come before it.
+    pub(crate) fn first_in_turn(&self, agent: AgentKey) -> Option<Client> {
+        let turns = &self.adaptive.as_ref()?.turns;
+        let mut all = turns.regular.iter().chain(&turns.requested);
+        let overriding = all.find(|turn| turn.overrides_order && turn.agents.contains_key(&agent));
+        let client = turns
+            .handed_to(agent)
+            .or(overriding.map(|turn| turn.client))?;
+        self.roles
+            .get(&client.0)?
+            .sorter
+            .is_active(client.1)
+            .then_some(client)
     }
 }
