@@ -10,6 +10,7 @@ use super::options::Options;
 use super::output::{self, Format, note};
 use super::plan::BRIEF;
 use super::table::Table;
+use super::watch::Watch;
 use super::{Failure, Kind, task};
 
 #[derive(clap::Subcommand)]
@@ -23,6 +24,8 @@ pub enum Command {
         /// Only those of this framework
         #[arg(long)]
         framework: Option<String>,
+        #[command(flatten)]
+        watch: Watch,
     },
     /// Show a service with its problems and tasks
     #[command(after_help = "Example: mesos service show web")]
@@ -99,10 +102,17 @@ impl Command {
     pub async fn run(self, options: &Options) -> Result<(), Failure> {
         let cluster = &Cluster::find(options).await?;
         match self {
-            Self::List { all, framework } => {
-                let mut services = read(cluster, framework.as_deref()).await?;
-                services.retain(|service| all || service.is_current());
-                cluster.format.list(&services, &table(&services))
+            Self::List {
+                all,
+                framework,
+                watch,
+            } => {
+                let list = async |cluster: &Cluster| {
+                    let mut services = read(cluster, framework.as_deref()).await?;
+                    services.retain(|service| all || service.is_current());
+                    cluster.format.text(&services, &table(&services))
+                };
+                watch.print(cluster, list).await
             }
             Self::Show { service, framework } => {
                 show(cluster, &service, framework.as_deref()).await
