@@ -45,7 +45,8 @@ def test_a_limit_that_lacks_its_unit_is_a_finding_and_a_series(own_master, agent
 
 
 @pytest.mark.parametrize(
-    ("quota", "text"), [("dev --limit mem:200", "uses 128 of its quota limit of 200 mem"), ("other --guarantee cpus:999", "kept for quota guarantees")]
+    ("quota", "text"),
+    [("dev --limit mem:200", "uses 128 of its quota limit of 200 mem"), ("other --guarantee cpus:999", "kept for quota guarantees")],
 )
 def test_a_framework_that_quota_holds_back_is_named_without_an_alarm(own_master, agents, schedulers, tmp_path, quota, text):
     master = own_master(**QUICK_ROUNDS)
