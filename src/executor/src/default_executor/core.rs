@@ -7,6 +7,7 @@ mod ending;
 mod interrupted;
 mod killing;
 mod launching;
+mod refusals;
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -99,7 +100,7 @@ pub enum Effect {
 enum Question {
     Launch(TaskId),
     Wait(TaskId),
-    /// See [`interrupted`].
+    /// See [`interrupted`] and [`refusals`].
     Probe(TaskId),
     Signal(TaskId),
 }
@@ -156,8 +157,12 @@ struct Child {
     group: u64,
     launch: Launch,
     waiting: Waiting,
-    /// The agent has refused the last WAIT with this status code.
-    wait_refusal: Option<u16>,
+    /// The last refused WAIT of this connection.
+    wait_refusal: Option<refusals::Refusal>,
+    /// Since when all probes have found no container.
+    missing_since: Option<Instant>,
+    /// Whether the executor was disconnected since this launch began.
+    was_disconnected: bool,
     /// The next step for an interrupted launch. `None` while a probe is in progress.
     inquiry: Option<(Instant, interrupted::Inquiry)>,
     kill: Option<Kill>,
@@ -284,6 +289,9 @@ impl DefaultExecutor {
         self.info("Disconnected from agent");
         self.session.disconnected();
         for child in &mut self.children {
+            child.wait_refusal = None;
+            child.missing_since = None;
+            child.was_disconnected = true;
             if let Waiting::Asked(ticket) = std::mem::replace(&mut child.waiting, Waiting::No) {
                 self.questions.remove(&ticket);
                 self.effects.push(Effect::Forget(ticket));

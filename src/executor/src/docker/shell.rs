@@ -377,6 +377,10 @@ impl Shell<'_> {
         let Some(response) = self.ping.as_mut().and_then(|ping| ping.progress(now, ready).transpose()) else { return };
         self.ping = None;
         self.ping_answered = response.is_ok();
+        // Also if the direct signal fails. Docker is asked again after the grace period.
+        if let Err(Outage::Containerd) = response {
+            self.deferred_stop = None;
+        }
         // If the connection closes instead, `docker stop` fails too, and is repeated.
         if let Err(Outage::TimedOut | Outage::Containerd) = response {
             let effects = self.executor.daemon_hangs(program::now(now));

@@ -12,8 +12,8 @@ use crate::agent_api::{Answer, Unanswered};
 use crate::clock::Now;
 use crate::agent_api::calls;
 
-/// How often a refused WAIT is repeated.
-const REFUSAL_INTERVAL: Duration = Duration::from_secs(5);
+/// The wait statuses of a launch helper that was killed, or that lost its agent.
+const HELPER_STATUSES: [i32; 2] = [libc::SIGKILL, libc::W_EXITCODE(1, 0)];
 const INTERRUPTED: &str = "The agent restarted or lost its connection while it was launching the container";
 
 /// How a task ended.
@@ -62,13 +62,7 @@ impl DefaultExecutor {
             (code, _) if code == 404 || launch_failed(child) => {
                 without_status(child, dropped, "Unable to retrieve command's termination information")
             }
-            (code, _) => {
-                child.waiting = Waiting::Again(now.instant + REFUSAL_INTERVAL.to_std());
-                if child.wait_refusal.replace(code) != Some(code) {
-                    self.log(Severity::Error, format!("{received}; the task keeps running, and the call is repeated every {REFUSAL_INTERVAL}"));
-                }
-                return;
-            }
+            (code, _) => return self.wait_refused(now, id, code, &received),
         };
         // It was never reported as running, but its sandbox may have its output, or that of the fetcher.
         if child.launch != Launch::Launched {
@@ -127,6 +121,11 @@ fn launch_failed(child: &Child) -> bool {
     matches!(child.launch, Launch::Refused(_) | Launch::Answered(Err(_)))
 }
 
+/// A single call can lose its connection without a restart.
+fn interruption_reason(child: &Child) -> Reason {
+    if child.was_disconnected { Reason::SlaveRestarted } else { Reason::ContainerLaunchFailed }
+}
+
 /// The end of a container that has no exit status. `otherwise` is the message if the executor knows no cause.
 pub(super) fn without_status(child: &Child, dropped: TaskState, otherwise: &str) -> End {
     let failed = |reason: Option<Reason>, message: &str| End {
@@ -139,7 +138,7 @@ pub(super) fn without_status(child: &Child, dropped: TaskState, otherwise: &str)
         (None, Launch::Refused(text) | Launch::Answered(Err(text))) => {
             failed(Some(Reason::ContainerLaunchFailed), &format!("Failed to launch container: {text}"))
         }
-        (None, Launch::Interrupted) => End { state: dropped, ..failed(Some(Reason::SlaveRestarted), INTERRUPTED) },
+        (None, Launch::Interrupted) => End { state: dropped, ..failed(Some(interruption_reason(child)), INTERRUPTED) },
         (None, Launch::Asked | Launch::Answered(Ok(())) | Launch::Launched) => failed(None, otherwise),
     }
 }
@@ -164,8 +163,8 @@ fn ended(child: &Child, dropped: TaskState, termination: WaitNestedContainer) ->
                 Some(Cause::Asked) => End::new(TaskState::TaskKilled, message),
                 None if wait_status::succeeded(status) => End::new(TaskState::TaskFinished, message),
                 // The command may have run, but the status is more likely that of the launch helper.
-                None if child.launch == Launch::Interrupted => End {
-                    reason: Some(Reason::SlaveRestarted as i32),
+                None if child.launch == Launch::Interrupted && HELPER_STATUSES.contains(&status) => End {
+                    reason: Some(interruption_reason(child) as i32),
                     ..End::new(TaskState::TaskFailed, message.map(|message| format!("{message}: {INTERRUPTED}")))
                 },
                 None => End::new(TaskState::TaskFailed, message),

@@ -1,7 +1,7 @@
 //! Finds out what became of a launch whose response was lost, usually in a restart of the agent.
 //!
 //! A second launch could run the task twice, so the executor probes the container with signal 0 until that succeeds.
-//! A failed probe ends nothing: the WAIT reports a container that is unknown or has ended.
+//! The WAIT reports a container that is unknown or has ended, unless it is [refused](super::refusals).
 
 use proto::mesos::TaskId;
 
@@ -42,14 +42,23 @@ impl DefaultExecutor {
         task: &TaskId,
         answer: Result<Answer, Unanswered>,
     ) {
-        let Some(child) = self.child(task) else {
+        self.end_if_missing(
+            now,
+            task,
+            answer.as_ref().is_ok_and(|answer| answer.code == 404),
+        );
+        let Some(child) = self
+            .child(task)
+            .filter(|child| child.launch == Launch::Interrupted)
+        else {
             return;
         };
         let next = match answer.map(|answer| answer.code) {
             Ok(200) => Inquiry::Confirm,
             // Without the permission to signal, a WAIT that stays open is the only evidence.
             Ok(403)
-                if matches!(child.waiting, Waiting::Asked(_)) && child.wait_refusal.is_none() =>
+                if matches!(child.waiting, Waiting::Asked(_))
+                    && child.refusal_code(now).is_none() =>
             {
                 Inquiry::Confirm
             }

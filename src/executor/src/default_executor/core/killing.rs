@@ -77,8 +77,11 @@ impl DefaultExecutor {
     pub(super) fn signal_answered(&mut self, now: Now, task: &TaskId, answer: Result<Answer, Unanswered>) {
         let Some(kill) = self.child(task).and_then(|child| child.kill.as_mut()) else { return };
         let code = answer.as_ref().ok().map(|answer| answer.code);
+        let is_undeliverable = answer.as_ref().is_ok_and(|answer| answer.text().contains("Unable to send signal"));
         let (signal, pause) = match (kill.signal, code) {
             (libc::SIGTERM, Some(200)) => (libc::SIGKILL, kill.grace),
+            // SIGKILL may still work, because the agent then destroys the container.
+            (libc::SIGTERM, Some(500)) if is_undeliverable => (libc::SIGKILL, kill.grace),
             (signal, Some(200)) => (signal, REPEAT_INTERVAL),
             // The agent is down, refuses, or has not seen the launch yet. That does not use up the grace period.
             (signal, _) => (signal, RETRY_INTERVAL),
@@ -88,13 +91,13 @@ impl DefaultExecutor {
             self.info(format!("Scheduling escalation to SIGKILL in {pause} from now"));
         }
         // Before the agent has seen the launch, a WAIT would report the end of a container that is yet to start.
-        self.wait_for(|child| child.task.task_id == *task && child.wait_refusal.is_none() && (code == Some(200) || child.launch != Launch::Asked));
+        self.wait_for(|child| child.task.task_id == *task && child.refusal_code(now).is_none() && (code == Some(200) || child.launch != Launch::Asked));
         if code == Some(200) {
             return;
         }
         // The container has ended. A killed task's state does not depend on the exit status that the agent withholds.
         let dropped = self.dropped_state();
-        if let Some(child) = self.child(task).filter(|child| code == Some(404) && child.wait_refusal.is_some()) {
+        if let Some(child) = self.child(task).filter(|child| code == Some(404) && child.refusal_code(now).is_some()) {
             let end = without_status(child, dropped, "Command terminated with unknown status");
             return self.terminated(now, task, end);
         }

@@ -40,6 +40,8 @@ impl DefaultExecutor {
                 launch: Launch::Asked,
                 waiting: Waiting::No,
                 wait_refusal: None,
+                missing_since: None,
+                was_disconnected: false,
                 inquiry: None,
                 kill: None,
                 completion: None,

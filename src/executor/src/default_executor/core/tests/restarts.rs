@@ -162,3 +162,35 @@ fn the_last_status_waits_for_an_agent_that_is_down() {
     h.acknowledge_all();
     assert_eq!(h.calls(), ["exit"]);
 }
+
+#[test]
+fn only_a_status_of_the_helper_is_blamed_on_the_restart() {
+    for (code, reason) in [(1, Some(Reason::SlaveRestarted as i32)), (3, None)] {
+        let mut h = Harness::interrupted();
+        h.exited("slow", libc::W_EXITCODE(code, 0));
+        assert_eq!(h.last_status("slow").reason, reason);
+    }
+}
+
+#[test]
+fn one_lost_connection_is_no_restart() {
+    let mut h = Harness::new("");
+    h.launch(&["one"]);
+    h.interrupt("launch one");
+    h.advance(1);
+    h.answer("wait one", 404, "");
+    assert_eq!(h.last_status("one").reason(), Reason::ContainerLaunchFailed);
+}
+
+#[test]
+fn an_open_wait_confirms_a_launch_despite_an_earlier_refusal() {
+    let mut h = Harness::interrupted();
+    h.answer("wait slow", 500, "");
+    h.advance(6);
+    h.answer("probe", 403, "");
+    h.advance(1);
+    assert_eq!(
+        h.calls(),
+        ["wait slow", "TASK_RUNNING fast", "TASK_RUNNING slow"]
+    );
+}
