@@ -2,6 +2,7 @@
 
 import contextlib
 import fcntl
+import json
 import pathlib
 import shutil
 import socket
@@ -112,6 +113,36 @@ def test_a_launch_and_a_destroy_are_dropped_if_the_cleanup_keeps_hanging(tmp_pat
         assert node.run("cat data/file", resources=(VOLUME,)) == "kept\n"
 
 
+def test_a_failed_del_holds_a_port_until_the_mapping_plugin_has_succeeded(tmp_path):
+    plugins = [{"type": "address"}, {"type": "mapper", "capabilities": {"portMappings": True}}]
+    (tmp_path / "networks").mkdir()
+    (tmp_path / "networks/gated.conflist").write_text(json.dumps({"name": "gated", "cniVersion": "0.2.0", "plugins": plugins}))
+    result = '{"ip4": {"ip": "10.232.0.2/16"}}'
+    for name in ("address", "mapper"):
+        (tmp_path / name).write_text(f"#!/bin/sh\nread -r _\n[ ! -e $0-fails-$CNI_COMMAND ] && echo '{result}'\n")
+        (tmp_path / name).chmod(0o755)
+        (tmp_path / f"{name}-fails-DEL").touch()
+    flags = {"network_cni_config_dir": tmp_path / "networks", "network_cni_plugins_dir": tmp_path}
+    with linux_agent(http_command_executor="true", http_executor_domain_sockets="true", **flags) as node:
+        launch(node, "old", "true", container=mapping(31001))
+        node.logs("(retry 1 of")
+        launch(node, "new", "exec sleep 1000", container=mapping(31001))
+        eventually(lambda: held_launches(node) == {"new"}, 30)
+        (tmp_path / "mapper-fails-DEL").unlink()
+        node.reaches("new", "TASK_RUNNING")
+        (tmp_path / "address-fails-DEL").unlink()
+        node.logs("Managed to clean up")
+
+
+def test_an_exit_is_reported_although_wait_is_refused():
+    nobody = [{"principals": {"type": "ANY"}, "users": {"type": "NONE"}}]
+    with linux_agent(acls=json.dumps({"wait_nested_containers": nobody})) as node:
+        service = start(node, "service", "exec sleep 1000", pod="pod")
+        launch(node, "job", "true", pod="pod")
+        assert "refuses WAIT_NESTED_CONTAINER" in node.reaches("job", "TASK_FAILED")["message"]
+        assert node.batch.states("service")[-1] == "TASK_RUNNING" and not hung.is_gone(service)
+
+
 def test_a_pull_survives_the_kill_of_another_task_and_a_restart_is_named(tmp_path):
     flags = {"isolation": "cgroups/mem,filesystem/linux,docker/runtime", "image_providers": "docker", "docker_store_dir": tmp_path}
     registry = socket.create_server(("127.0.0.1", 0))
@@ -139,6 +170,7 @@ def test_a_memory_kill_keeps_its_reason_while_the_agent_is_down():
     with linux_agent(isolation="cgroups/cpu,cgroups/mem", cgroups_limit_swap="true", executor_reregistration_timeout="15secs") as node:
         pids = [start(node, name, "exec dd if=/dev/zero of=/dev/null bs=400M count=1", **fields) for name, fields in ways.items()]
         pids.append(start(node, "innocent", "kill -9 $$"))
+        pids.append(start(node, "survivor", "dd if=/dev/zero of=/dev/null bs=400M count=1; exit 3"))
         node.agent.kill()
         proceed(node)
         eventually(lambda: all(map(hung.is_gone, pids)), 60)
@@ -146,6 +178,9 @@ def test_a_memory_kill_keeps_its_reason_while_the_agent_is_down():
         for name in ways:
             assert node.reaches(name, "TASK_FAILED").get("reason") == "REASON_CONTAINER_LIMITATION_MEMORY", name
         assert "limitation" not in node.reaches("innocent", "TASK_FAILED")
+        # On cgroups v2, the memory kill of any process ends its task.
+        if pathlib.Path("/sys/fs/cgroup/memory/memory.oom_control").exists():
+            assert node.reaches("survivor", "TASK_FAILED")["message"] == "Command exited with status 3"
 
 
 def test_a_full_runtime_directory_keeps_the_exit_status_and_ended_tasks_leave_it(tmp_path):

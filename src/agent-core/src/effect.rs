@@ -276,6 +276,8 @@ pub enum Effect {
         container: ContainerId,
         /// Whether it is for a task that has failed or is unhealthy, perhaps because its image is damaged.
         task_failed: bool,
+        /// Whether an unexplained SIGKILL has ended the task, perhaps for lack of memory.
+        failed_by_sigkill: bool,
     },
     /// Reads the checkpoints of ended executors; answered by `HistoryRecovered`.
     RecoverHistory {

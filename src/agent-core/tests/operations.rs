@@ -526,3 +526,17 @@ fn a_status_passes_a_hung_update_whose_volume_stays_held() {
     world.event(Event::ResourcesUpdated { ticket: ticket.unwrap(), result: Ok(()) });
     assert!(world.container_of("G", "a").is_some());
 }
+
+#[test]
+fn a_launch_does_not_get_the_old_data_of_a_volume_whose_destroy_was_dropped_for_another() {
+    let mut world = with_holder();
+    create(&mut world, volume("b", "r"));
+    let destroy = Some(mesos::offer::operation::Destroy { volumes: vec![volume("a", "r"), volume("b", "r")] });
+    let r#type = Some(mesos::offer::operation::Type::Destroy as i32);
+    perform(&mut world, mesos::offer::Operation { r#type, destroy, ..Default::default() });
+    create(&mut world, volume("b", "r"));
+    world.master_says(run_on_volume("F", "b"));
+    world.advance(Duration::from_secs(60));
+    assert!(world.containers.is_empty());
+    assert!(last_task_status(&world).unwrap().message().contains("'b' was dropped: Persistent volume 'a' is still held"));
+}

@@ -300,7 +300,7 @@ impl Isolators {
         self.all.iter().find_map(|isolator| isolator.exceeded(id))
     }
 
-    /// As [`Self::exceeded`], for a task that has failed. Includes [`Isolator::exceeded_unwatched`].
+    /// As [`Self::exceeded`], for a task that SIGKILL may have ended. Includes [`Isolator::exceeded_unwatched`].
     pub fn cause_of_failure(&self, id: &ContainerId) -> Option<ContainerLimitation> {
         self.exceeded(id).or_else(|| self.all.iter().find_map(|isolator| isolator.exceeded_unwatched(id)))
     }

@@ -237,13 +237,15 @@ impl Steps {
     fn limitation(&self, container: &Container, cause: Cause) -> Termination {
         let id = &container.id;
         // An executor's exit status says nothing about its tasks.
-        let has_succeeded = || {
-            id.parent.is_some()
-                && runtime_dir::exit_status(&self.config.runtime_dir, id, None) == Some(0)
+        let may_be_sigkill = || {
+            let by_shell = libc::W_EXITCODE(128 + libc::SIGKILL, 0);
+            id.parent.is_none()
+                || runtime_dir::exit_status(&self.config.runtime_dir, id, None)
+                    .is_none_or(|status| status == libc::SIGKILL || status == by_shell)
         };
         let limitation = if container.process.is_some() {
             self.isolators.exceeded(id)
-        } else if cause == Cause::FoundExited && !has_succeeded() {
+        } else if cause == Cause::FoundExited && may_be_sigkill() {
             self.isolators.cause_of_failure(id)
         } else {
             None

@@ -10,7 +10,7 @@ use resources::Resources;
 use super::Agent;
 use super::holders::{Obstacle, RELEASE_TIMEOUT};
 use super::run_task::describe;
-use crate::holdings::{self, Needs};
+use crate::holdings::{self, Needs, Volume};
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, Ticket};
 use crate::state::{Awaited, FrameworkState, PendingLaunch};
 use crate::timers::Timer;
@@ -149,8 +149,12 @@ impl Agent {
         self.launch_ready(&id);
     }
 
-    /// Only those that wait for one of these writes of resources.
-    pub(super) fn drop_launches_on_held_volumes(&mut self, writes: &[Ticket]) {
+    /// Only those that wait for one of these writes of resources. `dropped` has the volumes of dropped operations, with the cause.
+    pub(super) fn drop_launches_on_stale_volumes(
+        &mut self,
+        writes: &[Ticket],
+        dropped: &BTreeMap<Volume, String>,
+    ) {
         let is_write = |awaited: &Awaited| matches!(awaited, Awaited::Resources(ticket) if writes.contains(ticket));
         for framework in self.frameworks.clone().values() {
             for launch in framework
@@ -164,8 +168,15 @@ impl Agent {
                     .map(|task| &task.resources)
                     .chain([&launch.executor.resources]);
                 let resources = lists.map(|list| Resources::from_proto(list)).sum();
-                if let Some(obstacle) = self.holders.volume_obstacle(&holdings::volumes(&resources))
-                {
+                let volumes = holdings::volumes(&resources);
+                let stale = volumes.iter().find_map(|volume| {
+                    let cause = dropped.get(volume)?;
+                    Some(format!(
+                        "An operation on persistent volume '{}' was dropped: {cause}",
+                        volume.id
+                    ))
+                });
+                if let Some(obstacle) = self.holders.volume_obstacle(&volumes).or(stale) {
                     self.drop_held_launch(&framework.id, launch, &obstacle);
                 }
             }

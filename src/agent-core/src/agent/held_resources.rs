@@ -7,7 +7,7 @@
 //! A shutdown ends by itself, but a holder may hang. At the timeout, the waiting operations are therefore rolled back and
 //! applied again without that DESTROY.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use proto::mesos::offer::{Operation, operation::Type};
 use resources::{Resources, apply_checkpointed_resources};
@@ -15,7 +15,7 @@ use resources::{Resources, apply_checkpointed_resources};
 use super::holders::RELEASE_TIMEOUT;
 use super::{Agent, Continuation};
 use crate::effect::{Effect, Write};
-use crate::holdings;
+use crate::holdings::{self, Volume};
 use crate::ids::Ticket;
 use crate::timers::Timer;
 
@@ -28,6 +28,15 @@ pub(super) struct HeldResources {
     before: Option<Resources>,
     /// The reservations and volumes that none of these writes changes.
     unchanged: Resources,
+}
+
+fn created_or_destroyed(operation: &Operation) -> BTreeSet<Volume> {
+    let created = operation.create.iter().map(|create| &create.volumes);
+    let destroyed = operation.destroy.iter().map(|destroy| &destroy.volumes);
+    created
+        .chain(destroyed)
+        .flat_map(|list| holdings::volumes(&Resources::from_proto(list)))
+        .collect()
 }
 
 impl Agent {
@@ -116,9 +125,9 @@ impl Agent {
             self.total_resources = total;
             self.checkpointed_resources = before.clone();
             let tickets: Vec<Ticket> = held.writes.iter().map(|(ticket, _)| *ticket).collect();
+            let dropped = self.replay_operations(&tickets);
             // A waiting launch that expects a new volume must not get the old one with the same ID.
-            self.drop_launches_on_held_volumes(&tickets);
-            self.replay_operations(&tickets);
+            self.drop_launches_on_stale_volumes(&tickets, &dropped);
         } else {
             self.held_resources = Some(held);
             self.timers
@@ -126,8 +135,9 @@ impl Agent {
         }
     }
 
-    /// Each write keeps its ticket, because launches may wait for it.
-    fn replay_operations(&mut self, tickets: &[Ticket]) {
+    /// Each write keeps its ticket, because launches may wait for it. Returns the volumes of dropped operations, with the first cause.
+    fn replay_operations(&mut self, tickets: &[Ticket]) -> BTreeMap<Volume, String> {
+        let mut dropped = BTreeMap::new();
         // No write may list an operation that comes after it.
         let mut operations = BTreeMap::new();
         for ticket in tickets {
@@ -143,16 +153,22 @@ impl Agent {
                     Ok(()) => {
                         self.operations.insert(uuid, kept);
                     }
-                    Err(error) => self.drop_operation(
-                        uuid,
-                        kept.operation.framework_id,
-                        kept.operation.info.id,
-                        error,
-                    ),
+                    Err(error) => {
+                        for volume in created_or_destroyed(&kept.operation.info) {
+                            dropped.entry(volume).or_insert_with(|| error.clone());
+                        }
+                        self.drop_operation(
+                            uuid,
+                            kept.operation.framework_id,
+                            kept.operation.info.id,
+                            error,
+                        );
+                    }
                 }
             }
             self.store_resource_state_as(*ticket);
         }
+        dropped
     }
 
     fn apply_again(&mut self, operation: &Operation) -> Result<(), String> {

@@ -186,6 +186,10 @@ impl Agent {
             holdings
                 .ports
                 .extend(holdings::mapped_ports(executor.info.container.as_ref()));
+            // No mapping survives a reboot.
+            if self.rebooted {
+                holdings.ports.clear();
+            }
         }
         if !holdings.is_empty() {
             let holder = Holder {

@@ -55,6 +55,12 @@ pub(crate) struct StatusQuery {
     pub(super) outdated: bool,
 }
 
+/// A status has no field for the exit status, so this reads the messages of the built-in executors. A shell exits with 137.
+fn failed_by_sigkill(status: &mesos::TaskStatus) -> bool {
+    let names_sigkill = ["terminated with signal Killed", "exited with status 137"].iter().any(|text| status.message().contains(text));
+    names_sigkill && status.state == TaskState::TaskFailed as i32 && status.reason.is_none()
+}
+
 impl Agent {
     pub(super) fn status_update_message(&mut self, message: StatusUpdateMessage) {
         // Without a pid the sender counts as the agent and is not told, as in upstream.
@@ -211,9 +217,10 @@ impl Agent {
         let container = own.map_or_else(|| container.clone(), ContainerId::with_parents);
         let hook = self.config.hooks.then(|| self.ask_for_status(&update, Hooked::Query(framework.clone(), task.clone())));
         let task_failed = update.status.state == TaskState::TaskFailed as i32 || update.status.healthy == Some(false);
+        let failed_by_sigkill = failed_by_sigkill(&update.status);
         let query = StatusQuery { ticket, hook, update, source, executor: executor.clone(), answer: None, outdated: false, incomplete: false };
         self.status_queries.entry((framework, task)).or_default().push_back(query);
-        self.effects.push(Effect::QueryContainerStatus { ticket, container, task_failed });
+        self.effects.push(Effect::QueryContainerStatus { ticket, container, task_failed, failed_by_sigkill });
     }
 
     /// An executor can report a task's end before the kernel reports the cause. The task then ends as it would have

@@ -63,11 +63,11 @@ impl Shell {
                 let update = self.containerizer.update(container.as_str(), resources, limits);
                 self.containerizer.notify_when_updated(ticket.0, update);
             }
-            Effect::QueryContainerStatus { ticket, container, task_failed } => {
+            Effect::QueryContainerStatus { ticket, container, task_failed, failed_by_sigkill } => {
                 if task_failed {
                     self.containerizer.task_failed(container.as_str());
                 }
-                if let Some(limitation) = self.containerizer.exceeded(container.as_str(), task_failed) {
+                if let Some(limitation) = self.containerizer.exceeded(container.as_str(), failed_by_sigkill) {
                     self.answer(Event::LimitExceeded { ticket, limitation: Box::new(limitation) });
                 }
                 if self.containerizer.status_is_pending(container.as_str()) {

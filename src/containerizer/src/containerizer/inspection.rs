@@ -94,10 +94,10 @@ impl Containerizer {
     }
 
     /// The limit that a container has just exceeded, if any. The container ends because of it, or has ended.
-    /// For a task that has failed, a limit that it exceeded while the agent was down counts too.
-    pub fn exceeded(&self, id: &str, task_failed: bool) -> Option<ContainerLimitation> {
+    /// For a task that SIGKILL has ended, a limit that it exceeded while the agent was down counts too.
+    pub fn exceeded(&self, id: &str, failed_by_sigkill: bool) -> Option<ContainerLimitation> {
         let id = ContainerId::parse(id);
-        if task_failed {
+        if failed_by_sigkill {
             self.isolators().cause_of_failure(&id)
         } else {
             self.isolators().exceeded(&id)

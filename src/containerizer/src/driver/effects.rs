@@ -68,8 +68,7 @@ impl Driver {
             }
             Effect::Ended(key, termination) => {
                 let entry = entries.get_mut(&key.id)?;
-                // The cleanup of a Docker container does not wait for its networks.
-                if entry.container.docker.is_some() && self.is_detaching(&entry.container.id) {
+                if self.may_map_ports(&entry.container.id) {
                     self.report_lingering(entry);
                 }
                 let termination = entry.container.logging.explain(*termination);

@@ -13,7 +13,7 @@ use crate::concurrency::dependency::Dependency;
 use crate::container::notice::Notice;
 use crate::isolators::network_cni;
 
-/// How often a detachment in the background is checked.
+/// How often a cleanup in the background is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 fn volumes(resources: &[Resource]) -> Vec<Resource> {
@@ -64,15 +64,36 @@ impl Driver {
     }
 
     /// A CNI plugin can outlast the cleanup: that of a Docker container, one that an earlier agent started, or a retry.
-    pub(super) fn is_detaching(&self, id: &ContainerId) -> bool {
+    pub(super) fn may_map_ports(&self, id: &ContainerId) -> bool {
         let unfinished = self.job().unfinished().list();
         unfinished.iter().any(|cleanup| {
-            cleanup.container == *id && matches!(&cleanup.dependency, Dependency::Isolator(service) if service.isolator == network_cni::NAME)
+            cleanup.container == *id && cleanup.may_map_ports() && matches!(&cleanup.dependency, Dependency::Isolator(service) if service.isolator == network_cni::NAME)
         })
     }
 
+    fn has_survivors(&self, id: &ContainerId) -> bool {
+        let unfinished = self.job().unfinished().list();
+        unfinished.iter().any(|cleanup| {
+            cleanup.container == *id && matches!(cleanup.dependency, Dependency::SlowKill)
+        })
+    }
+
+    /// Processes that outlast their kill can still use volumes and GPUs.
     pub(super) fn report_cleanup(self: &Arc<Self>, id: ContainerId) {
-        let keeps_ports = self.is_detaching(&id);
+        if !self.has_survivors(&id) {
+            return self.report_release(id);
+        }
+        let driver = Arc::clone(self);
+        tokio::spawn(async move {
+            while driver.has_survivors(&id) {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+            driver.report_release(id);
+        });
+    }
+
+    fn report_release(self: &Arc<Self>, id: ContainerId) {
+        let keeps_ports = self.may_map_ports(&id);
         self.notify(Notice::CleanedUp {
             container: id.to_string(),
             keeps_ports,
@@ -82,7 +103,7 @@ impl Driver {
         }
         let driver = Arc::clone(self);
         tokio::spawn(async move {
-            while driver.is_detaching(&id) {
+            while driver.may_map_ports(&id) {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
             driver.notify(Notice::CleanedUp {

@@ -63,10 +63,21 @@ impl Driver {
             Step::Kill => {
                 let (cause, refusal) = (state.cause()?, std::mem::take(&mut entry.refusal));
                 let work = async move { driver.steps.kill(&container, cause, refusal).await };
-                self.spawn(entry, key, step, self.job(), work, |entry, key, killed| {
-                    entry.has_survivors = killed.has_survivors;
-                    Event::Killed(key, Box::new(killed.termination))
-                });
+                let driver = Arc::clone(self);
+                self.spawn(
+                    entry,
+                    key,
+                    step,
+                    self.job(),
+                    work,
+                    move |entry, key, killed| {
+                        entry.has_survivors = killed.has_survivors;
+                        if killed.has_survivors {
+                            driver.report_lingering(entry);
+                        }
+                        Event::Killed(key, Box::new(killed.termination))
+                    },
+                );
             }
             Step::CleanUp => {
                 let (cause, termination) = (state.cause()?, state.termination().clone());

@@ -23,6 +23,7 @@ use proto::mesos::internal::slave::cni::spec;
 use super::lost_namespace::{EmptyNamespace, Failures};
 use super::networks::{self, Configuration, Networks};
 use super::{Network, chain, survivors, version};
+use crate::concurrency::queues::Job;
 use crate::error::Error;
 use crate::files::checkpoint;
 use crate::host::program;
@@ -41,6 +42,11 @@ pub struct Attachment<'a> {
     pub directory: PathBuf,
     /// The file of its [record](super::record).
     pub record: PathBuf,
+}
+
+pub struct DetachFailure {
+    pub error: Error,
+    may_map_ports: bool,
 }
 
 fn with(what: String) -> impl FnOnce(std::io::Error) -> Error {
@@ -190,12 +196,17 @@ impl Attachment<'_> {
 
     /// Detaches the container from all its networks, and then forgets it. Can be repeated after a failure.
     pub fn release(&self, networks: &[Network]) -> Result<(), Error> {
-        let errors: Vec<Error> = networks.iter().filter_map(|network| self.detach(network).err()).collect();
+        let failures: Vec<DetachFailure> = networks.iter().filter_map(|network| self.detach(network).err()).collect();
+        // No mapping survives a reboot.
+        if !failures.iter().any(|failure| failure.may_map_ports) || !holds_namespace(&self.directory) {
+            Job::current().unfinished().release_ports(self.id);
+        }
+        let errors: Vec<Error> = failures.into_iter().map(|failure| failure.error).collect();
         if errors.is_empty() { self.remove() } else { Err(Error::joined("\n", errors)) }
     }
 
     /// Undoes `attach`, with the configuration that it was done with. A container that was not attached is no error.
-    pub fn detach(&self, network: &Network) -> Result<(), Error> {
+    pub fn detach(&self, network: &Network) -> Result<(), DetachFailure> {
         let name = &network.name;
         let directory = self.directory.join(name);
         let path = directory.join(CONFIGURATION);
@@ -205,7 +216,7 @@ impl Attachment<'_> {
         }
         let configurations = read_plugins(&self.directory, name).or_else(|error| {
             checkpoint::report_damage(&plugins_file(&directory), &error, "the container is detached by the network's present configuration");
-            self.configurations(network)
+            self.configurations(network).map_err(|error| DetachFailure { error, may_map_ports: true })
         })?;
         let result = std::fs::read_to_string(interface.join(RESULT)).unwrap_or_default();
         let detach = |configuration: &Configuration| {
@@ -218,6 +229,7 @@ impl Attachment<'_> {
         let results: Vec<_> = configurations.iter().rev().map(detach).collect();
         let is_address_free = results.last().is_some_and(Result::is_ok);
         let mut outcomes = configurations.iter().rev().zip(&results);
+        let may_map_ports = outcomes.clone().any(|(plugin, result)| result.as_ref().is_err_and(|error| chain::keeps_mappings(plugin, &error.to_string())));
         let holds_address = !is_address_free || outcomes.any(|(plugin, result)| result.is_err() && plugin.contains_key("ipam"));
         let errors: Vec<Error> = results.into_iter().filter_map(Result::err).collect();
         if !errors.is_empty() {
@@ -227,7 +239,7 @@ impl Attachment<'_> {
             }
             let error = Error::joined("\n", errors);
             if holds_namespace(&self.directory) || self.failures.allows_retry(&interface, holds_address) {
-                return Err(error);
+                return Err(DetachFailure { error, may_map_ports });
             }
             let address = if holds_address { "may stay leased" } else { "is free" };
             tracing::warn!("Giving up on detaching container {}, whose network namespace is gone; its address {address}: {error}", self.id);
@@ -235,7 +247,8 @@ impl Attachment<'_> {
         self.failures.forget(&interface);
         match std::fs::remove_dir_all(&interface) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                Err(with(format!("Failed to remove interface directory '{}'", interface.display()))(error))
+                let error = with(format!("Failed to remove interface directory '{}'", interface.display()))(error);
+                Err(DetachFailure { error, may_map_ports })
             }
             Ok(()) | Err(_) => Ok(()),
         }

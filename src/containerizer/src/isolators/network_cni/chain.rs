@@ -57,6 +57,11 @@ pub fn maps_ports(plugin: &Configuration) -> bool {
     takes_port_mappings(plugin) || cni::text(plugin, "type") == Ok(Some("mesos-cni-port-mapper"))
 }
 
+/// Whether a DEL that failed with `error` may have left port mappings. `mesos-cni-port-mapper` removes them before it calls its delegate.
+pub fn keeps_mappings(plugin: &Configuration, error: &str) -> bool {
+    maps_ports(plugin) && !error.contains("Could not execute the delegate plugin")
+}
+
 /// Tells a plugin with the capability `portMappings`, such as `portmap`, what the framework asked for.
 pub fn add_port_mappings(plugin: &mut Configuration, mappings: &[PortMapping]) {
     if !takes_port_mappings(plugin) {

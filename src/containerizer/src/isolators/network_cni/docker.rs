@@ -249,7 +249,9 @@ fn hold_namespace(attachable: &Attachable, id: &ContainerId, pid: i32) -> Result
 fn add(attachable: &Attachable, id: &ContainerId, network: &Network) -> Result<(), Error> {
     let attachment = attachable.attachment(id);
     // An earlier agent may have been interrupted, and plugins refuse a second ADD.
-    attachment.detach(network)?;
+    attachment
+        .detach(network)
+        .map_err(|failure| failure.error)?;
     attachable.backlog.wait(id, &network.name);
     let result = attachment.attach(network)?;
     let addresses = result
