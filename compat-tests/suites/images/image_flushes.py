@@ -10,13 +10,12 @@ import pytest
 from harness.linux_agent import LinuxAgent
 from harness.long import long
 from harness.reboot import powered_off
-from harness.scripted_registry import Registry, digest
+from harness.scripted_registry import Registry, digest, ranged, refusal
 from harness.takeover import RELEASED, ROOT, node  # noqa: F401
 from harness.waiting import eventually
-from suites.images.support.pulls import FLAGS, MARKS, downloads, flushed, prune, publish, stored, unique
+from suites.images.support.pulls import FLAGS, MARKS, READ_LATER, downloads, finish, flushed, phase, prune, publish, stored, unique
 
 pytestmark = MARKS
-READ_LATER = "until [ -e $MESOS_SANDBOX/go ]; do sleep 0.3; done; cat /file"
 
 
 @pytest.fixture
@@ -67,12 +66,6 @@ def before_flush(site, registry, store, blob):
         hold.unlink()
 
 
-def finish(site, task):
-    next(site.agent.work_dir.glob(f"slaves/*/frameworks/*/executors/{task}/runs/latest")).joinpath("go").touch()
-    site.reaches(task, "TASK_FINISHED")
-    return site.output(task)
-
-
 def move_tag(site, registry):
     """Afterwards only the container's own record protects its layer from pruning."""
     image = publish(registry, "image")
@@ -80,6 +73,7 @@ def move_tag(site, registry):
     site.run("true", image)
 
 
+@long
 def test_a_task_keeps_its_files_through_a_prune_a_restart_and_the_flush(site, registry, store):
     with before_flush(site, registry, store, blob := unique()) as task:
         move_tag(site, registry)
@@ -91,7 +85,7 @@ def test_a_task_keeps_its_files_through_a_prune_a_restart_and_the_flush(site, re
     assert finish(site, task) == "file"
 
 
-@pytest.mark.parametrize("event", ["reboot", "disk failure"])
+@pytest.mark.parametrize("event", ["reboot", pytest.param("disk failure", marks=long)])
 def test_a_layer_that_lost_data_before_its_flush_is_pulled_again(site, registry, store, event):
     with before_flush(site, registry, store, blob := unique()):
         (file,) = store.glob(f"unflushed/*/{digest(blob)}/*/file")
@@ -105,6 +99,47 @@ def test_a_layer_that_lost_data_before_its_flush_is_pulled_again(site, registry,
     assert not stored(store, blob).exists()
     assert site.run("cat /file", publish(registry, "image", blob)) == "file"
     assert downloads(registry, blob) == 2
+
+
+@long
+@pytest.mark.parametrize("is_lost", [False, True], ids=["data kept", "data lost"])
+@pytest.mark.parametrize("step", ["download", "unpack"])
+def test_a_pull_resumes_after_a_power_cut(site, registry, store, step, is_lost):
+    site.run("true", publish(registry, "base"))
+    image = publish(registry, "image", blob := unique())
+    hold = store.with_name("hold")
+    hold.write_text(digest(blob))
+    if step == "download":
+        busy = refusal(429, "later", ("Retry-After", "120"))
+        registry.script = lambda request: (busy if request.offset else ranged(request, blob, 5000)) if digest(blob) in request.path else None
+    task = site.launch("true", image)
+    eventually(lambda: "'429'" in phase(site, task) or list(store.glob(f"staging/*/{digest(blob)}")), 60)
+    with powered_off(site.agent):
+        hold.unlink()
+        (file,) = store.glob(f"partial/{digest(blob)}*")
+        if is_lost:
+            file.write_bytes(bytes(file.stat().st_size))
+    registry.requests.clear()
+    registry.script = lambda request: ranged(request, blob) if digest(blob) in request.path else None
+    assert site.run("cat /file", image) == "file"
+    expected = ([5000] if step == "download" else []) + ([0] if is_lost else [])
+    assert [request.offset for request in registry.requests if digest(blob) in request.path] == expected
+
+
+@long
+@pytest.mark.parametrize("lost", ["a layer's move", "the configuration's move", "the index"])
+def test_a_half_flushed_image_is_completed_after_a_power_cut(site, registry, store, lost):
+    image = publish(registry, "image", lower := unique("lower"), upper := unique())
+    site.run("true", image)
+    flushed(store)
+    with powered_off(site.agent):
+        if lost == "the index":
+            (store / "storedImages").write_bytes(b"")
+        else:
+            name = digest(upper) if lost == "a layer's move" else registry.docker_manifest()["config"]["digest"]
+            (store / "layers" / name).rename(next(store.glob("unflushed/*")) / name)
+    assert site.run("cat /lower /file", image) == "lowerfile"
+    assert downloads(registry, lower) == (2 if lost == "the index" else 1)
 
 
 @pytest.mark.parametrize("moment", ["before the flush", pytest.param("after the flush", marks=long)])

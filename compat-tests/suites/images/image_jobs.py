@@ -4,16 +4,18 @@ import gzip
 import math
 import os
 import subprocess
+import tarfile
 import time
 
 import pytest
 
 from harness import images
+from harness.browser import chromium, window  # noqa: F401
 from harness.cli import Mesos
 from harness.linux_agent import linux_agent
 from harness.long import long
 from harness.ports import free_port
-from harness.scripted_registry import Registry, container, digest, layer, ranged, refusal
+from harness.scripted_registry import Registry, container, digest, layer, programs, ranged, refusal
 from harness.slow_link import SlowLink
 from harness.waiting import eventually
 from suites.images.support.pulls import FLAGS, MARKS, destroy, downloads, held, login, phase, prune, publish, unique
@@ -60,6 +62,7 @@ def leave_half(site, registry, blob, **docker):
     image = publish(registry, "half", blob, **docker)
     serve(registry, blob, lambda request: refusal(403, "no more") if request.offset else ranged(request, blob, HALF))
     assert "403" in site.refusal(image)
+    eventually(lambda: len(partial_files(site.agent.flags["docker_store_dir"], blob)) == 1, 30)
     registry.requests.clear()
     serve(registry, blob, lambda request: ranged(request, blob))
     return image
@@ -73,17 +76,55 @@ def abandon(site, registry, blob):
 
 
 @pytest.mark.parametrize("cached", [True, False])
-def test_the_next_launch_takes_over_a_pull_and_notices_a_moved_tag_if_it_asks(site, registry, cached):
+def test_a_relaunch_does_not_wait_for_the_pull_of_a_replaced_version(site, registry, cached):
     with held(registry, digest(old := unique("old"))):
         abandon(site, registry, old)
         image = publish(registry, "image", unique("new"))
         image["mesos"]["image"]["cached"] = cached
-        task = site.launch("cat /old || cat /new", image)
-        eventually(lambda: "downloaded" in phase(site, task), 30)
+        assert site.run("cat /new", image) == "new"
+
+
+def test_a_relaunch_takes_over_a_pull(site, registry):
+    with held(registry, digest(blob := unique())):
+        abandon(site, registry, blob)
+        task = site.launch("cat /file", publish(registry, "image", blob))
+        eventually(lambda: sum("/manifests/" in request.path for request in registry.requests) == 2, 30)
     site.reaches(task, "TASK_FINISHED")
-    assert (site.output(task), downloads(registry, old)) == ("old" if cached else "new", 1)
+    assert downloads(registry, blob) == 1
 
 
+@long
+def test_a_forced_relaunch_takes_over_a_copy_from_hdfs(tmp_path):
+    images.forge(tmp_path, "image", ("bin/sh", tarfile.REGTYPE, programs("sh")["sh"]))
+    client = tmp_path / "bin/hadoop"
+    client.parent.mkdir()
+    client.write_text(f'#!/bin/sh\ncd {tmp_path}; mkdir called || exit 1\ncp image.tar "$4"; until [ -e go ]; do sleep 0.3; done\n')
+    client.chmod(0o755)
+    image = container("image")
+    image["mesos"]["image"]["cached"] = False
+    with linux_agent(None, docker_store_dir=tmp_path / "store", docker_registry="hdfs:///images", hadoop_home=tmp_path, **FLAGS) as site:
+        first = site.launch("true", image)
+        eventually(lambda: "downloaded" in phase(site, first), 30)
+        destroy(site, first)
+        second = site.launch("true", image)
+        eventually(lambda: "downloaded" in phase(site, second), 30)
+        (tmp_path / "go").touch()
+        site.reaches(second, "TASK_FINISHED")
+
+
+@long
+def test_the_web_ui_shows_the_progress_and_the_last_error_as_text(site, registry, window):  # noqa: F811
+    site.run("true", publish(registry, "base"))
+    blob = unique()
+    serve(registry, blob, lambda _: refusal(429, "<b>later</b>", ("Retry-After", "120")))
+    task = site.launch("true", publish(registry, "limited", blob))
+    window.open(f"http://{site.agent.master}/#/")
+    window.see("0 KiB of 10 KiB downloaded, 0 of 1 layers unpacked, last error")
+    window.see("<b>later</b>")
+    site.kill(task)
+
+
+@long
 def test_an_abandoned_pull_gives_up_its_slot(site, registry):
     with held(registry, digest(blob := unique())):
         abandon(site, registry, blob)
@@ -125,6 +166,7 @@ def test_a_timeouts_status_has_the_last_error_and_a_relaunch_respects_retry_afte
         assert not registry.requests
 
 
+@long
 def test_a_relaunch_does_not_wait_for_a_hadoop_client_that_hangs(tmp_path):
     client = tmp_path / "bin/hadoop"
     client.parent.mkdir()
@@ -137,6 +179,7 @@ def test_a_relaunch_does_not_wait_for_a_hadoop_client_that_hangs(tmp_path):
         assert "second call" in site.refusal(container("image"))
 
 
+@long
 def test_a_download_resumes_for_as_long_as_it_advances_and_renews_its_redirect(site, registry):
     blob = unique()
     redirect = 307, [("Location", f"/signed/{digest(blob)}")], b"a page that is not part of the layer"
@@ -145,10 +188,11 @@ def test_a_download_resumes_for_as_long_as_it_advances_and_renews_its_redirect(s
     assert offsets(registry, blob) == sorted([*range(0, len(blob), 1500)] * 2)
 
 
-@pytest.mark.parametrize("fault", ["no ranges", "416", "another range", "damaged file"])
+@pytest.mark.parametrize("fault", ["no ranges", "416", "403", "another range", "damaged file"])
 def test_a_download_that_cannot_resume_starts_again(site, registry, store, fault):
     image = leave_half(site, registry, blob := unique())
-    responses = {"no ranges": None, "416": refusal(416, "no"), "another range": (206, [("Content-Range", "bytes 1-2/3")], b"ab")}
+    responses = {"no ranges": None, "another range": (206, [("Content-Range", "bytes 1-2/3")], b"ab")}
+    responses |= {"416": refusal(416, "no"), "403": refusal(403, "no")}
     if fault in responses:
         serve(registry, blob, lambda request: responses[fault] if request.offset else None)
     else:
@@ -156,6 +200,14 @@ def test_a_download_that_cannot_resume_starts_again(site, registry, store, fault
     assert site.run("cat /file", image) == "file"
     assert offsets(registry, blob) == [HALF, 0]
     eventually(lambda: not partial_files(store, blob), 30)
+
+
+@long
+def test_a_download_advances_again_after_a_wrong_digest(site, registry, store):
+    image = leave_half(site, registry, blob := unique())
+    partial_files(store, blob)[0].write_bytes(bytes(9000))
+    serve(registry, blob, lambda request: ranged(request, blob, 1000))
+    assert site.run("cat /file", image) == "file"
 
 
 def test_nobody_completes_the_private_half_of_a_layer(site, registry):
@@ -169,6 +221,7 @@ def test_nobody_completes_the_private_half_of_a_layer(site, registry):
     assert offsets(registry, blob) == [HALF]
 
 
+@long
 @pytest.mark.skipif(bool(images.why_not()), reason=str(images.why_not()))
 def test_a_download_from_the_real_registry_resumes_after_a_restart(site, registry, store, daemons):
     site.run("true", publish(registry, "base"))
@@ -187,6 +240,7 @@ def test_a_download_from_the_real_registry_resumes_after_a_restart(site, registr
         assert link.transferred < 1.1 * len(blob)
 
 
+@long
 def test_leftovers_expire_and_are_pruned(site, registry, store):
     leave_half(site, registry, old := unique())
     leave_half(site, registry, recent := unique())

@@ -91,6 +91,17 @@ def test_only_the_default_registry_is_asked_for_library_images_and_only_after_a_
     assert "as 'library/absent'" in site.refusal(container("absent"))
 
 
+def test_a_name_that_a_mirror_serves_from_two_repositories_gives_no_right_to_a_layer(site, mirror):
+    first, rotated, stranger = (container("private", config=login(mirror, auth)) for auth in ("YTpi", "YTpj", "YTpk"))
+    publish(mirror, "library/private", blob := unique())
+    assert [site.run("cat /file", image) for image in (first, rotated)] == ["file", "file"]
+    assert [request.method for request in mirror.requests if digest(blob) in request.path] == ["GET", "HEAD"]
+    publish(mirror, "private", blob)
+    del mirror.content[digest(blob)]
+    assert "404" in site.refusal(stranger)
+
+
+@long
 def test_the_path_of_the_default_registry_is_used_for_what_is_missing_without_it(registry, tmp_path):
     names = {"official": "hub/library/official", "team/app": "hub/team/app", "own": "own"}
     for name in [*names.values(), "hub/own"]:
@@ -123,6 +134,7 @@ def test_no_secret_leads_back_to_an_older_version_of_a_tag(site, registry):
     assert [site.run("cat /new", publish(registry, "app", new, **docker)) for docker in (third, first, {})] == ["new"] * 3
 
 
+@long
 def test_a_slow_pull_does_not_bring_back_an_older_version(site, registry):
     old, new = unique("old"), unique("new")
     with held(registry, digest(old)):

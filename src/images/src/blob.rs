@@ -25,6 +25,26 @@ pub struct Archive {
 }
 
 impl Archive {
+    async fn claim(
+        pull: &Arc<Pull>,
+        layer: &Layer,
+        transfer: &Arc<Transfer>,
+    ) -> Result<Archive, Error> {
+        let digest = layer.digest.clone();
+        let claimant = Arc::clone(pull);
+        let transfer = Arc::clone(transfer);
+        let claim = move |store_dir: &Path| Partial::claim(store_dir, &digest, &claimant, transfer);
+        let file = pull
+            .host()
+            .access(Access::Download, &pull.context.settings.store_dir, claim)
+            .await??;
+        Ok(Archive {
+            file: Arc::new(file),
+            host: Arc::clone(&pull.context.host),
+            is_consumed: AtomicBool::new(false),
+        })
+    }
+
     pub fn path(&self) -> PathBuf {
         self.file.path.clone()
     }
@@ -78,19 +98,8 @@ pub async fn layer(
 ) -> Result<Arc<Archive>, Error> {
     let pull = Arc::clone(&client.pull);
     let host = pull.host();
-    let digest = layer.digest.clone();
-    let image = pull.reference.clone();
-    let claim = move |store_dir: &Path| Partial::claim(store_dir, &digest, &image, transfer);
-    let file = Arc::new(
-        host.access(Access::Download, &pull.context.settings.store_dir, claim)
-            .await??,
-    );
-    let archive = Arc::new(Archive {
-        file: Arc::clone(&file),
-        host: Arc::clone(&pull.context.host),
-        is_consumed: AtomicBool::new(false),
-    });
-    let inherited = file.end().length;
+    let mut archive = Archive::claim(&pull, &layer, &transfer).await?;
+    let inherited = archive.file.end().length;
     if inherited > 0 {
         tracing::info!(
             "Resuming the download of layer '{}' after {inherited} bytes",
@@ -100,24 +109,59 @@ pub async fn layer(
     check_room(&pull, layer.size.unwrap_or(0).saturating_sub(inherited)).await?;
     let limit = layer.size.unwrap_or(limits::UNSIZED_LAYER_BYTES);
     let mut retries = 0;
-    let verify = || file.end().hasher.verify(&layer.digest);
-    while verify().is_err() {
+    let mut may_start_over = true;
+    let verify = |file: &Partial| file.end().hasher.verify(&layer.digest);
+    while verify(&archive.file).is_err() {
+        let file = Arc::clone(&archive.file);
         // Earlier bytes may come from another registry, or have been damaged by a power cut.
         if file.end().length >= limit {
             file.clear(host).await?;
         }
         match get(&mut client, &layer.digest, Body::Appended(&file, limit)).await {
             Err(error) if error.kind == Kind::Interrupted => client.pause(policy::BACKOFF).await,
+            Err(error)
+                if may_start_over
+                    && file.end().length > 0
+                    && policy::may_be_range_refusal(error.kind) =>
+            {
+                may_start_over = false;
+                // One request without a range, into another file: if the server is just down, nothing is lost.
+                let fresh = Archive::claim(&pull, &layer, &transfer).await?;
+                fresh.file.clear(host).await?;
+                client.may_retry = false;
+                let result = get(
+                    &mut client,
+                    &layer.digest,
+                    Body::Appended(&fresh.file, limit),
+                )
+                .await;
+                client.may_retry = true;
+                if fresh.file.end().length <= file.end().length && verify(&fresh.file).is_err() {
+                    fresh.mark_consumed();
+                    return Err(result
+                        .err()
+                        .filter(|last| last.kind == Kind::DiskFull)
+                        .unwrap_or(error));
+                }
+                archive.mark_consumed();
+                archive = fresh;
+            }
             Err(error) => return Err(error),
             Ok(_) => {
-                if let Err(mismatch) = verify() {
+                if let Err(mismatch) = verify(&file) {
+                    client.furthest = 0;
                     file.clear(host).await?;
                     count_mismatch(&pull, &mut retries, mismatch)?;
                 }
             }
         }
     }
-    Ok(archive)
+    Ok(Arc::new(archive))
+}
+
+/// Whether the registry would send this blob to the client.
+pub async fn is_offered(client: &mut Client, digest: &str) -> bool {
+    get(client, digest, Body::Omitted).await.is_ok()
 }
 
 async fn get(client: &mut Client, digest: &str, body: Body<'_>) -> Result<Vec<u8>, Error> {

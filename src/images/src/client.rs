@@ -33,7 +33,8 @@ pub struct Client {
     credentials: Credentials,
     slot: Option<Slot>,
     /// The greatest length that its download has had.
-    furthest: u64,
+    pub furthest: u64,
+    pub may_retry: bool,
     /// What each origin has accepted.
     authorizations: BTreeMap<String, String>,
 }
@@ -91,6 +92,7 @@ impl Client {
             credentials,
             slot: None,
             furthest: 0,
+            may_retry: true,
             authorizations: BTreeMap::new(),
         }
     }
@@ -285,7 +287,7 @@ impl Client {
             let result = Box::pin(curl::send(&self.pull, target, request)).await;
             let (error, retry_after) = match &result {
                 // The GET that follows a failed HEAD has the retries.
-                _ if matches!(request.body, Body::Omitted) => return result,
+                _ if !self.may_retry || matches!(request.body, Body::Omitted) => return result,
                 Ok(answer) if answer.status < 400 => return result,
                 Ok(answer) => (refusal(answer, request.purpose), answer.retry_after),
                 Err(error) => (error.clone(), None),

@@ -25,6 +25,14 @@ pub struct Description {
     pub layers: Vec<Layer>,
 }
 
+impl Description {
+    /// The IDs of its layers and its configuration, which identify a version.
+    pub fn parts(&self) -> Vec<String> {
+        let layers = self.layers.iter().map(|layer| &layer.id);
+        layers.chain(&self.config).cloned().collect()
+    }
+}
+
 pub enum Manifest {
     Image(Description),
     /// A list, with this digest for this machine.

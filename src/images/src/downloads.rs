@@ -56,7 +56,7 @@ impl Downloads {
                 joins < MAX_JOINS
                     && (joins == 0 || other.registry == client.registry)
                     && other.is_healthy()
-                    && owner::may_share(&other.owner, &pull.reference)
+                    && pull.may_share(&other.owner)
             };
             let download = self.0.find_or_insert(digest, suitable, || {
                 Download::start(&client, layer, &transfer)

@@ -14,6 +14,7 @@ use crate::host::Access;
 use crate::layer::Condition;
 use crate::layers::{Layers, with_timestamp};
 use crate::leftovers::{empty_except, names_in};
+use crate::shared::lock;
 use crate::{digest, policy, sync};
 
 pub const DIRECTORY: &str = "unflushed";
@@ -57,8 +58,13 @@ pub async fn recover(layers: &Arc<Layers>) -> Result<(), String> {
 }
 
 /// Whether this is a copy that only running containers may still use: `<id>.<time>`.
-fn is_retired(name: &str) -> bool {
+pub fn is_retired(name: &str) -> bool {
     name.contains('.')
+}
+
+/// The name without the suffix of a retired copy.
+pub fn layer_id(name: &str) -> &str {
+    name.split('.').next().unwrap_or(name)
 }
 
 async fn flush(layers: &Arc<Layers>, name: &str, opened: File) -> Result<(), String> {
@@ -96,7 +102,12 @@ async fn flush(layers: &Arc<Layers>, name: &str, opened: File) -> Result<(), Str
             return std::fs::rename(source, target);
         }
         owned.forget_check(&name);
-        std::fs::rename(source, source.with_file_name(with_timestamp(&name)))?;
+        let retired = with_timestamp(&name);
+        std::fs::rename(source, source.with_file_name(&retired))?;
+        let mut created = lock(&owned.created);
+        if created.remove(&name) {
+            created.insert(retired);
+        }
         synced
     };
     let moved = layers.host.access(Access::Brief, &source, finish).await?;

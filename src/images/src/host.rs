@@ -33,6 +33,8 @@ pub enum Access {
     Download,
     /// Waiting for the disk.
     Flush,
+    /// Writing the list of images.
+    Index,
     Delete,
 }
 

@@ -1,13 +1,13 @@
 //! The file `storedImages`: the cached images, and thereby who may use which layer.
 //!
 //! Layers of unfinished pulls are listed as one image for each repository and secret, under a name that no task can request.
-//! Other releases load and prune such an entry like any other.
+//! So is a version that a pull with another secret has replaced. Other releases load and prune such an entry like any other.
 //!
 //! Upstream: `src/slave/containerizer/mesos/provisioner/docker/metadata_manager.cpp`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use guards::Guard;
@@ -20,6 +20,8 @@ use crate::{owner, reference};
 
 /// In place of a digest. Names with a second `@` are invalid.
 const UNFINISHED: &str = "@unfinished";
+/// Likewise, followed by the version of the name.
+const OUTDATED: &str = "@outdated";
 /// On a busy disk, replacing a file can wait for the writes of other programs.
 const MAX_SAVE_WAIT: Duration = Duration::from_millis(20);
 
@@ -28,9 +30,15 @@ pub struct Index {
     path: PathBuf,
     /// Runtime threads take this lock, so the file is written under the other one.
     by_name: Mutex<BTreeMap<String, Image>>,
-    writing: Mutex<()>,
+    file: Mutex<FileState>,
     /// When this agent learned the stored version of each name.
     resolved: Mutex<BTreeMap<String, Instant>>,
+}
+
+struct FileState {
+    /// What this agent last loaded or wrote.
+    content: Images,
+    has_other_writer: bool,
 }
 
 /// The names of an image's parts in the directory `layers`.
@@ -42,6 +50,19 @@ fn unfinished(of: &ImageReference) -> ImageReference {
     ImageReference {
         tag: None,
         digest: Some(UNFINISHED.to_owned()),
+        ..of.clone()
+    }
+}
+
+fn outdated(of: &ImageReference) -> ImageReference {
+    let version = reference::text(&ImageReference {
+        registry: None,
+        repository: String::new(),
+        ..of.clone()
+    });
+    ImageReference {
+        tag: None,
+        digest: Some(format!("{OUTDATED}{version}")),
         ..of.clone()
     }
 }
@@ -60,7 +81,8 @@ impl Index {
     /// Blocks.
     pub fn load(host: Arc<dyn Host>, store_dir: &Path) -> Index {
         let path = store_dir.join("storedImages");
-        let images = host.read_index(&path).images;
+        let content = host.read_index(&path);
+        let images = content.images.clone();
         tracing::info!("Successfully loaded {} Docker images", images.len());
         let by_name = images
             .into_iter()
@@ -70,7 +92,10 @@ impl Index {
             host,
             path,
             by_name: Mutex::new(by_name),
-            writing: Mutex::default(),
+            file: Mutex::new(FileState {
+                content,
+                has_other_writer: false,
+            }),
             resolved: Mutex::default(),
         }
     }
@@ -83,8 +108,12 @@ impl Index {
             // Earlier releases kept several versions of a name, and did not record which is the latest.
             let is_current =
                 |image: &&Image| !images.values().any(|other| is_other_version(image, other));
-            let shared = || images.get(&reference::text(&public)).filter(is_current);
-            images.get(&reference::text(asked)).or_else(shared).cloned()
+            let shared = || images.get(&reference::text(&public));
+            images
+                .get(&reference::text(asked))
+                .or_else(shared)
+                .filter(is_current)
+                .cloned()
         };
         if Guard::ImageSecrets.is_on() {
             found
@@ -100,12 +129,11 @@ impl Index {
             .cloned()
     }
 
-    /// Whether a pull of `asked` may use a stored layer without downloading it.
-    pub fn grants(&self, id: &String, asked: &ImageReference) -> bool {
+    /// Whether a pull may use a stored layer without downloading it. `may_share` gets the labels of its owners.
+    pub fn grants(&self, id: &String, may_share: impl Fn(&str) -> bool) -> bool {
         !Guard::ImageSecrets.is_on()
             || lock(&self.by_name).values().any(|image| {
-                image.layer_ids.contains(id)
-                    && owner::may_share(&owner::label(&image.reference), asked)
+                image.layer_ids.contains(id) && may_share(&owner::label(&image.reference))
             })
     }
 
@@ -156,15 +184,17 @@ impl Index {
             return Some(*latest);
         }
         *latest = resolved.max(*latest);
-        for outdated in others
-            .iter()
+        for mut other in others
+            .into_iter()
             .filter(|other| other.reference != image.reference)
         {
-            // Its owner keeps the right to its layers.
-            for id in &outdated.layer_ids {
-                self.add_layer(&outdated.reference, id);
-            }
-            lock(&self.by_name).remove(&reference::text(&outdated.reference));
+            let mut images = lock(&self.by_name);
+            images.remove(&reference::text(&other.reference));
+            // Apache Mesos records only one image of a container, so the name must go on protecting the oldest version.
+            other.reference = outdated(&other.reference);
+            images
+                .entry(reference::text(&other.reference))
+                .or_insert(other);
         }
         self.insert(image);
         None
@@ -194,7 +224,7 @@ impl Index {
         let mut images = lock(&self.by_name);
         images.retain(|_, image| {
             if image.reference.digest.as_deref() != Some(UNFINISHED) {
-                return keeps_image(&public_name(image));
+                return keeps_image(&public_name(image).replacen(&format!("@{OUTDATED}"), "", 1));
             }
             image.layer_ids.retain(|id| keeps_layer(id));
             !image.layer_ids.is_empty()
@@ -207,7 +237,7 @@ impl Index {
         let index = Arc::clone(self);
         let write = self
             .host
-            .block(Access::Flush, &self.path, Box::new(move || index.write()));
+            .block(Access::Index, &self.path, Box::new(move || index.write()));
         let task = tokio::spawn(
             self.host
                 .new_job()
@@ -216,17 +246,36 @@ impl Index {
         let _ = tokio::time::timeout(MAX_SAVE_WAIT, task).await;
     }
 
+    /// Whether another agent has pulled into this store since this one started. Agents of all releases then replace the file. Blocks.
+    pub fn is_shared(&self) -> bool {
+        self.lock_file().has_other_writer
+    }
+
+    /// Blocks.
+    fn lock_file(&self) -> MutexGuard<'_, FileState> {
+        let mut file = lock(&self.file);
+        if !file.has_other_writer && self.host.read_index(&self.path) != file.content {
+            tracing::warn!(
+                "Another program has changed '{}', so only pruning removes layers from now on. Give each agent its own --docker_store_dir",
+                self.path.display()
+            );
+            file.has_other_writer = true;
+        }
+        file
+    }
+
     /// A failure costs a pull after the next restart. Blocks.
     pub fn write(&self) {
-        let _writing = lock(&self.writing);
+        let mut file = self.lock_file();
         let all = Images {
             images: lock(&self.by_name).values().cloned().collect(),
         };
-        if let Err(error) = self.host.write_index(&self.path, &all) {
-            tracing::warn!(
+        match self.host.write_index(&self.path, &all) {
+            Ok(()) => file.content = all,
+            Err(error) => tracing::warn!(
                 "Failed to save state of Docker images: {}",
                 stout::strerror(&error)
-            );
+            ),
         }
     }
 }

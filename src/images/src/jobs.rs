@@ -35,6 +35,10 @@ struct PullJob {
     registry: String,
     waiters: Mutex<usize>,
     was_abandoned: AtomicBool,
+    /// Its name stands for another version by now.
+    is_outdated: AtomicBool,
+    /// When the last check of that began. Launches that arrive together share one.
+    last_check: tokio::sync::Mutex<Option<Instant>>,
 }
 
 /// The running pulls, by image name and secret.
@@ -53,13 +57,23 @@ impl Jobs {
     ) -> Result<Lease, Error> {
         let arrived = Instant::now();
         let waiter = self.join(context, key, order);
-        // The tag may have moved since the launch that started the pull.
-        let may_be_outdated = is_forced && waiter.0.was_abandoned.load(Ordering::Relaxed);
-        let lease = waiter.result(observer).await?;
-        if may_be_outdated || lease.superseded.is_some_and(|time| time < arrived) {
-            return self.join(context, key, order).result(observer).await;
+        let job = Arc::clone(&waiter.0);
+        // The tag may have moved since the launch that started the pull. For an archive, only another whole copy would tell.
+        let may_be_outdated =
+            job.was_abandoned.load(Ordering::Relaxed) && !context.settings.uses_archives();
+        let is_outdated =
+            Box::pin(async move { may_be_outdated && job.check_outdated(order, arrived).await });
+        let lease = tokio::select! {
+        result = waiter.result(observer) => Some(result?),
+        true = is_outdated => None,
+        };
+        let is_current = |lease: &Lease| {
+            !(is_forced && may_be_outdated) && lease.superseded.is_none_or(|time| time >= arrived)
+        };
+        match lease.filter(is_current) {
+            Some(lease) => Ok(lease),
+            None => self.join(context, key, order).result(observer).await,
         }
-        Ok(lease)
     }
 
     fn join(&self, context: &Arc<Context>, key: &str, order: &Order) -> Waiter {
@@ -82,7 +96,28 @@ impl PullJob {
             context: Arc::clone(context),
             waiters: Mutex::new(1),
             was_abandoned: AtomicBool::new(false),
+            is_outdated: AtomicBool::new(false),
+            last_check: Default::default(),
         }
+    }
+
+    /// Asks the registry whether the tag has moved. Without an answer, the pull counts as current.
+    async fn check_outdated(&self, order: &Order, arrived: Instant) -> bool {
+        let mut last_check = self.last_check.lock().await;
+        let version = lock(&self.progress.version).clone();
+        if let Some(version) = version
+            && *last_check < Some(arrived)
+        {
+            *last_check = Some(Instant::now());
+            if let Ok(pull) = Pull::new(&self.context, order, &Arc::default()).await
+                && let Ok(current) =
+                    registry::current_version(&pull, order.credentials.clone()).await
+            {
+                self.is_outdated
+                    .fetch_or(current != version, Ordering::Relaxed);
+            }
+        }
+        self.is_outdated.load(Ordering::Relaxed)
     }
 
     /// Counts another waiter, unless the job is of no use to it.
@@ -91,9 +126,9 @@ impl PullJob {
         if *waiters == 0 && !self.progress.activity().is_worth_adopting() {
             self.work.cancel();
         }
-        let is_running = self.work.is_running();
-        *waiters += usize::from(is_running);
-        is_running
+        let is_useful = self.work.is_running() && !self.is_outdated.load(Ordering::Relaxed);
+        *waiters += usize::from(is_useful);
+        is_useful
     }
 
     /// Keeps the job alive until it ends, has a waiter again, or should stop.

@@ -2,7 +2,7 @@
 //!
 //! A check walks a layer's files, so launches rely on a recent result. Results are kept in memory only.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -60,6 +60,8 @@ pub struct Layers {
     places: WeakMap<RwLock<()>>,
     pub format: Format,
     pub pins: WeakMap<()>,
+    /// The names that this process has added to the store. Others may be in use by containers that it does not know.
+    pub created: Mutex<BTreeSet<String>>,
     max_age: Duration,
     /// Held while a layer is checked, stored or removed.
     locks: WeakMap<tokio::sync::Mutex<()>>,
@@ -85,6 +87,7 @@ impl Layers {
             format,
             max_age,
             pins: WeakMap::default(),
+            created: Mutex::default(),
             locks: WeakMap::default(),
             records: Mutex::default(),
         }
@@ -265,6 +268,7 @@ impl Layers {
                 layer::fill_in(staging, &self.unflushed, &name)?;
                 target = self.unflushed.join(&name);
                 *lock(&self.last_insert) = Instant::now();
+                lock(&self.created).insert(name.clone());
                 flush::schedule(self, name.clone(), opened);
             }
         }
@@ -287,12 +291,20 @@ impl Layers {
         if self.pins.contains(name) {
             return Ok(false);
         }
+        lock(&self.created).remove(name);
         for directory in [&self.unflushed, &self.directory] {
             let source = directory.join(name);
             match std::fs::rename(&source, self.garbage.join(with_timestamp(name))) {
                 // On a full disk, even a new name may not fit.
                 Err(error) if error.kind() == io::ErrorKind::StorageFull => {
-                    Held::trusted(directory)?.remove_all(name)?
+                    // A crash must not leave half a layer under a name that Apache Mesos trusts.
+                    let short_name = with_timestamp("gc");
+                    let is_renamed = std::fs::rename(&source, directory.join(&short_name)).is_ok();
+                    Held::trusted(directory)?.remove_all(if is_renamed {
+                        short_name.as_str()
+                    } else {
+                        name
+                    })?
                 }
                 Err(error) if source.exists() => return Err(error),
                 _ => {}

@@ -1,4 +1,6 @@
 //! Removes what unfinished pulls have left: partial downloads, and layers that belong to no image.
+//!
+//! Nobody asks for this, so it removes a layer only if all its possible users are known: this process created it, in a store of its own.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -8,8 +10,9 @@ use std::time::Duration;
 use guards::Held;
 
 use crate::host::Access;
-use crate::partial;
 use crate::pull::Context;
+use crate::shared::lock;
+use crate::{flush, partial};
 
 /// Removes the unused leftovers of at least this age, and returns whether there were any.
 pub async fn remove_older(context: &Arc<Context>, age: Duration) -> bool {
@@ -31,16 +34,22 @@ pub async fn remove_older(context: &Arc<Context>, age: Duration) -> bool {
 /// Blocks.
 fn remove_layers(context: &Context, age: Duration) -> usize {
     let layers = &context.layers;
-    let mut ids = context.index.unfinished_layers();
-    ids.retain(|id| !layers.pins.contains(id) && has_age(&layers.locate(id), age));
-    if ids.is_empty() {
+    let unfinished = context.index.unfinished_layers();
+    let listed = context.index.layers();
+    let mut ids = lock(&layers.created).clone();
+    ids.retain(|id| !layers.pins.contains(flush::layer_id(id)));
+    ids.retain(|id| {
+        let is_spare_copy = flush::is_retired(id) && !listed.contains(id);
+        is_spare_copy || (unfinished.contains(id) && has_age(&layers.locate(id), age))
+    });
+    if ids.is_empty() || context.index.is_shared() {
         return 0;
     }
-    // Containers from before a restart hold no pins.
+    // A root file system that could not be removed holds no pins.
     let Ok(used) = context.host.used_layers() else {
         return 0;
     };
-    ids.retain(|id| !is_used(id, &used) && layers.evict(id).unwrap_or(false));
+    ids.retain(|id| !is_used(flush::layer_id(id), &used) && layers.evict(id).unwrap_or(false));
     if !ids.is_empty() {
         empty_except(&layers.garbage, None);
         context

@@ -31,10 +31,17 @@ fn repository_hash(image: &ImageReference) -> String {
 /// Whether a layer with this owner's [`label`] may be used for `asked`. Any manifest can name any layer, so it must be
 /// public, or from the same secret, or from the same repository, whose registry decides who gets a manifest.
 pub fn may_share(owner: &str, asked: &ImageReference) -> bool {
-    let Some((secret, repository)) = owner.split_once('-') else {
-        return owner == PUBLIC;
-    };
+    let repository = owner.split_once('-').map(|(_, repository)| repository);
     // Such a version could make the manifest's URL that of another repository.
     let escapes = reference::version(asked).contains(['/', '%']);
-    Some(secret) == secret_hash(asked) || (!escapes && repository == repository_hash(asked))
+    is_public_or_own(owner, asked)
+        || (!escapes && repository == Some(repository_hash(asked).as_str()))
+}
+
+/// [`may_share`] without the rule about repositories.
+pub fn is_public_or_own(owner: &str, asked: &ImageReference) -> bool {
+    match owner.split_once('-') {
+        Some((secret, _)) => Some(secret) == secret_hash(asked),
+        None => owner == PUBLIC,
+    }
 }

@@ -11,13 +11,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use guards::Held;
-use proto::docker::spec::ImageReference;
 
 use crate::digest::Hasher;
 use crate::error::Error;
 use crate::host::{Access, Host};
 use crate::leftovers::{has_age, names_in};
 use crate::progress::Transfer;
+use crate::pull::Pull;
 use crate::shared::{WeakMap, lock};
 use crate::{decompress, owner};
 
@@ -69,12 +69,11 @@ fn parse_name(name: &str) -> Option<(&str, &str)> {
     parts.next().zip(parts.next())
 }
 
-/// The files of this digest that `image` may use, the longest first. Blocks.
-fn candidates(directory: &Path, digest: &str, image: &ImageReference) -> Vec<PathBuf> {
+/// The files of this digest that `pull` may use, the longest first. Blocks.
+fn candidates(directory: &Path, digest: &str, pull: &Pull) -> Vec<PathBuf> {
     let mut names = names_in(directory);
     names.retain(|name| {
-        parse_name(name)
-            .is_some_and(|(found, owner)| found == digest && owner::may_share(owner, image))
+        parse_name(name).is_some_and(|(found, owner)| found == digest && pull.may_share(owner))
     });
     let mut paths: Vec<PathBuf> = names.iter().map(|name| directory.join(name)).collect();
     paths
@@ -83,11 +82,11 @@ fn candidates(directory: &Path, digest: &str, image: &ImageReference) -> Vec<Pat
 }
 
 impl Partial {
-    /// Takes over an idle file that `image` may use, or creates one. `digest` must be a plain name. Blocks.
+    /// Takes over an idle file that `pull` may use, or creates one. `digest` must be a plain name. Blocks.
     pub fn claim(
         store_dir: &Path,
         digest: &str,
-        image: &ImageReference,
+        pull: &Pull,
         transfer: Arc<Transfer>,
     ) -> Result<Partial, Error> {
         let failed = |error| Error::io(&format!("store the blob '{digest}'"), &error);
@@ -98,7 +97,7 @@ impl Partial {
         let directory = store_dir.join(DIRECTORY);
         let name = format!(
             "{digest}.{}.{:x}",
-            owner::label(image),
+            owner::label(&pull.reference),
             RandomState::new().hash_one(())
         );
         let path = directory.join(&name);
@@ -107,7 +106,7 @@ impl Partial {
             |old: &PathBuf| Locked::open(old).filter(|_| std::fs::rename(old, &path).is_ok());
         let mut end = start.clone();
         let file = loop {
-            if let Some(file) = candidates(&directory, digest, image)
+            if let Some(file) = candidates(&directory, digest, pull)
                 .iter()
                 .find_map(take_over)
             {

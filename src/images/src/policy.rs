@@ -21,6 +21,9 @@ const FLUSH_DELAY: Duration = Duration::from_secs(1);
 const MAX_FLUSH_DELAY: Duration = Duration::from_secs(30);
 
 const LEFTOVER_LIFETIME: Duration = Duration::from_secs(24 * 3600);
+/// Long enough for a framework that backs off between launches.
+const LEFTOVER_LIFETIME_IF_SHORT: Duration = Duration::from_secs(15 * 60);
+const MAX_RESERVE: u64 = 4 << 30;
 /// With fewer free bytes, a failure is attributed to the disk.
 const FULL_BELOW: u64 = 256 << 10;
 
@@ -48,6 +51,11 @@ pub fn retry(
         }
         _ => Retry::Never,
     }
+}
+
+/// Whether a request may have failed only because it asked for a range. Proxies refuse that in many ways.
+pub fn may_be_range_refusal(failure: Kind) -> bool {
+    matches!(failure, Kind::Connection | Kind::Refused(_)) && failure != Kind::Refused(429)
 }
 
 /// What a pull is doing.
@@ -99,18 +107,19 @@ impl Space {
         self.free_bytes < FULL_BELOW || !self.has_inodes
     }
 
-    /// Whether less than a tenth remains after `needed` bytes.
+    /// Whether less than the reserve remains after `needed` bytes.
     pub fn is_short(self, needed: u64) -> bool {
-        self.is_full() || self.available_bytes.saturating_sub(needed) < self.total_bytes / 10
+        let reserve = MAX_RESERVE.min(self.total_bytes / 10);
+        self.is_full() || self.available_bytes.saturating_sub(needed) < reserve
     }
 }
 
-/// The age at which the leftovers of a pull are removed.
-pub fn leftover_lifetime(space: Option<Space>) -> Duration {
-    if space.is_some_and(|space| space.is_short(0)) {
-        Duration::ZERO
-    } else {
-        LEFTOVER_LIFETIME
+/// The age at which the leftovers of a pull are removed, when another needs so many bytes.
+pub fn leftover_lifetime(space: Option<Space>, needed: u64) -> Duration {
+    match space {
+        Some(space) if space.is_full() || space.available_bytes <= needed => Duration::ZERO,
+        Some(space) if space.is_short(needed) => LEFTOVER_LIFETIME_IF_SHORT,
+        _ => LEFTOVER_LIFETIME,
     }
 }
 
@@ -177,17 +186,21 @@ mod tests {
     }
 
     #[test]
-    fn leftovers_expire_at_once_when_space_is_short() {
+    fn leftovers_expire_sooner_when_space_is_short() {
         let lifetime = |percent: u64, has_inodes| {
-            leftover_lifetime(Some(Space {
-                total_bytes: 100 << 30,
-                available_bytes: percent << 30,
-                free_bytes: percent << 30,
-                has_inodes,
-            }))
+            leftover_lifetime(
+                Some(Space {
+                    total_bytes: 100 << 30,
+                    available_bytes: percent << 30,
+                    free_bytes: percent << 30,
+                    has_inodes,
+                }),
+                1 << 30,
+            )
         };
-        assert_eq!(lifetime(10, true), seconds(86400));
-        assert_eq!(lifetime(9, true), seconds(0));
+        assert_eq!(lifetime(5, true), seconds(86400));
+        assert_eq!(lifetime(4, true), seconds(900));
+        assert_eq!(lifetime(1, true), seconds(0));
         assert_eq!(lifetime(50, false), seconds(0));
     }
 }

@@ -36,6 +36,8 @@ pub struct Progress {
     state: Mutex<State>,
     pub open_requests: Gauge,
     pub queued: Gauge,
+    /// The parts of the image, once a registry has named them.
+    pub version: Mutex<Option<Vec<String>>>,
 }
 
 impl Progress {

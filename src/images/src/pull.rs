@@ -21,7 +21,7 @@ use crate::progress::Progress;
 use crate::resolve::Manifests;
 use crate::shared::{WeakMap, lock};
 use crate::staging::Staging;
-use crate::{Settings, flush, partial};
+use crate::{Settings, flush, location, owner, partial, reference};
 
 /// The parts of a store that all pulls use.
 pub struct Context {
@@ -131,6 +131,26 @@ impl Pull {
         });
         *shared = Arc::downgrade(&slot);
         slot
+    }
+
+    /// While the result exists, this pull's requests need no slot.
+    pub async fn bypass_queue(&self) -> Slot {
+        let slot = Arc::new(None);
+        *self.slot.lock().await = Arc::downgrade(&slot);
+        slot
+    }
+
+    /// [`owner::may_share`], except that a name proves nothing if a mirror can serve it from several repositories.
+    pub fn may_share(&self, owner: &str) -> bool {
+        let default = &self.context.settings.registry;
+        let (_, repository) =
+            location::locate(default, &reference::without_secret(&self.reference));
+        if self.reference.registry.is_some() || location::fallbacks(default, &repository).is_empty()
+        {
+            owner::may_share(owner, &self.reference)
+        } else {
+            owner::is_public_or_own(owner, &self.reference)
+        }
     }
 
     pub fn host(&self) -> &dyn Host {

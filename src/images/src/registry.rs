@@ -5,7 +5,7 @@
 //! Upstream: `src/slave/containerizer/mesos/provisioner/docker/registry_puller.cpp`, `src/uri/fetchers/docker.cpp`.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use guards::Guard;
 use proto::mesos::internal::slave::docker::Image;
@@ -16,7 +16,8 @@ use crate::description::Layer;
 use crate::error::{Error, Kind};
 use crate::install::Source;
 use crate::pull::{Pull, Tasks};
-use crate::{Credentials, blob, leftovers, limits, partial, resolve};
+use crate::shared::lock;
+use crate::{Credentials, blob, leftovers, limits, owner, partial, policy, progress, resolve};
 
 /// A layer's archive and its files together take about this many times the size of the archive.
 const TYPICAL_EXPANSION: u64 = 4;
@@ -26,12 +27,13 @@ pub async fn fetch(pull: &Arc<Pull>, credentials: Credentials) -> Result<(Image,
     let mut client = Client::new(pull, credentials);
     let description = resolve::image(&mut client).await?;
     let resolved = Instant::now();
+    *lock(&pull.progress.version) = Some(description.parts());
     limits::check_layers(description.layers.len(), pull.context.max_layers)?;
     let mut config = None;
     if let Some(digest) = &description.config {
         config = Some((digest, blob::config(&mut client, digest).await?));
     }
-    let missing = missing_layers(pull, &description.layers).await?;
+    let missing = missing_layers(pull, &mut client, &description.layers).await?;
     fetch_layers(client, missing).await?;
     if let Some((digest, content)) = config {
         pull.store_config(digest, content).await?;
@@ -48,22 +50,49 @@ pub async fn fetch(pull: &Arc<Pull>, credentials: Credentials) -> Result<(Image,
     Ok((image, resolved))
 }
 
+/// The parts that the name stands for now. It takes no slot, because the pull that it checks may have the last one.
+pub async fn current_version(
+    pull: &Arc<Pull>,
+    credentials: Credentials,
+) -> Result<Vec<String>, Error> {
+    let _slot = pull.bypass_queue().await;
+    let mut client = Client::new(pull, credentials);
+    client.may_retry = false;
+    Ok(resolve::image(&mut client).await?.parts())
+}
+
 /// Whether the store has the layer, and this pull may use it.
 async fn is_cached(pull: &Pull, layer: &Layer) -> Result<bool, String> {
     let context = &pull.context;
-    Ok(context.index.grants(&layer.id, &pull.reference)
+    Ok(context
+        .index
+        .grants(&layer.id, |label| pull.may_share(label))
         && context.layers.is_whole(&layer.id).await?)
 }
 
+/// Whether the store has the layer from another secret under the same name, and the registry confirms this pull's access.
+async fn is_confirmed(pull: &Pull, client: &mut Client, layer: &Layer) -> Result<bool, String> {
+    let context = &pull.context;
+    let needs_proof =
+        |label: &str| owner::may_share(label, &pull.reference) && !pull.may_share(label);
+    Ok(context.index.grants(&layer.id, needs_proof)
+        && context.layers.is_whole(&layer.id).await?
+        && blob::is_offered(client, &layer.digest).await)
+}
+
 /// Pins the layers, and makes room for those that the store lacks.
-async fn missing_layers(pull: &Pull, layers: &[Layer]) -> Result<Vec<Layer>, Error> {
+async fn missing_layers(
+    pull: &Pull,
+    client: &mut Client,
+    layers: &[Layer],
+) -> Result<Vec<Layer>, Error> {
     for layer in layers {
         pull.pin(&layer.id);
         pull.pin(&partial::pin_name(&layer.digest));
     }
     let mut missing = Vec::new();
     for layer in layers {
-        if !is_cached(pull, layer).await? {
+        if !is_cached(pull, layer).await? && !is_confirmed(pull, client, layer).await? {
             missing.push(layer.clone());
         }
     }
@@ -71,17 +100,33 @@ async fn missing_layers(pull: &Pull, layers: &[Layer]) -> Result<Vec<Layer>, Err
         .iter()
         .try_fold(0u64, |sum, layer| sum.checked_add(layer.size?));
     pull.progress.expect_layers(missing.len(), bytes);
-    let needed = bytes.unwrap_or(0).saturating_mul(TYPICAL_EXPANSION);
-    if !missing.is_empty()
-        && pull
-            .context
-            .space()
-            .await
-            .is_some_and(|space| space.is_short(needed))
-    {
-        leftovers::remove_older(&pull.context, Duration::ZERO).await;
+    if !missing.is_empty() {
+        make_room(pull, &missing).await?;
     }
     Ok(missing)
+}
+
+async fn make_room(pull: &Pull, missing: &[Layer]) -> Result<(), Error> {
+    let Some(space) = pull.context.space().await else {
+        return Ok(());
+    };
+    let bytes = missing
+        .iter()
+        .filter_map(|layer| layer.size)
+        .fold(0, u64::saturating_add);
+    // Not `Kind::DiskFull`, which would remove the leftovers of others in vain.
+    if bytes > space.total_bytes {
+        return Err(format!("No space for image '{}' on the disk of --docker_store_dir '{}': it needs {}, more than the whole disk", pull.name, pull.context.settings.store_dir.display(), progress::size(bytes)).into());
+    }
+    let needed = bytes.saturating_mul(TYPICAL_EXPANSION);
+    if space.is_short(needed) {
+        leftovers::remove_older(
+            &pull.context,
+            policy::leftover_lifetime(Some(space), needed),
+        )
+        .await;
+    }
+    Ok(())
 }
 
 async fn fetch_layers(mut client: Client, layers: Vec<Layer>) -> Result<(), Error> {

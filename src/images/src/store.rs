@@ -255,8 +255,7 @@ impl Store {
             .into_iter()
             .flat_map(|directory| leftovers::names_in(directory))
         {
-            // A retired copy has a suffix.
-            let id = name.split('.').next().unwrap_or(&name);
+            let id = flush::layer_id(&name);
             if !retained.contains(&name)
                 && !leftovers::is_used(id, &used)
                 && !layers.pins.contains(id)
@@ -304,7 +303,7 @@ async fn expire_leftovers(context: &Weak<Context>) {
     // After a restart, frameworks get one interval to resume their pulls, even if space is short.
     let mut space = None;
     while let Some(current) = context.upgrade() {
-        leftovers::remove_older(&current, policy::leftover_lifetime(space)).await;
+        leftovers::remove_older(&current, policy::leftover_lifetime(space, 0)).await;
         tokio::time::sleep(EXPIRY_INTERVAL).await;
         space = current.space().await;
     }

@@ -20,6 +20,7 @@ from harness.waiting import eventually
 REASON = cgroups.why_not() or (None if guarded.BUSYBOX else "not installed: busybox")
 MARKS = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]
 FLAGS = {"isolation": "filesystem/linux,docker/runtime", "image_providers": "docker"}
+READ_LATER = "until [ -e $MESOS_SANDBOX/go ]; do sleep 0.3; done; cat /file"
 
 
 def unique(name: str = "file") -> bytes:
@@ -45,6 +46,13 @@ def stored(store: Path, blob: bytes) -> Path:
 
 def prune(site: LinuxAgent) -> None:
     assert http.post_json(site.agent.address, "/api/v1", {"type": "PRUNE_IMAGES"}).status == 200
+
+
+def finish(site: LinuxAgent, task: str) -> str:
+    """Lets a task with the command READ_LATER end, and returns its output."""
+    next(site.agent.work_dir.glob(f"slaves/*/frameworks/*/executors/{task}/runs/latest")).joinpath("go").touch()
+    site.reaches(task, "TASK_FINISHED")
+    return site.output(task)
 
 
 def destroy(site: LinuxAgent, task: str) -> None:
