@@ -125,6 +125,22 @@ def test_a_successor_that_answers_pings_and_cannot_register_does_not_hide_dead_t
     assert cluster.driver.update("service", "TASK_LOST", seconds=60)["reason"] == "REASON_SLAVE_DISCONNECTED"
 
 
+@long
+@pytest.mark.parametrize("older", ["apache", "released"])
+def test_a_late_reset_of_a_replaced_connection_to_a_living_agent_ends_no_task(start, older):
+    """As when a NAT gateway has lost its state."""
+    if older == "released" and not RELEASED.exists():
+        pytest.skip("COMPAT_RELEASED is not set: scripts/compat sets it")
+    cluster = start(**{older: "agent"}, **PATIENT)
+    [port] = connections(cluster.master, cluster.agent)
+    block(cluster.master.machine, cluster.agent.machine, f"--sport {port} -j DROP")
+    eventually(lambda: REPLACED in cluster.master.log(), 60, "the connection is replaced")
+    cluster.agent.machine.edge.run(f"iptables -w -I INPUT -p tcp --sport {port} -j REJECT --reject-with tcp-reset")
+    eventually(lambda: "nothing shows a restart" in cluster.master.log(), 60, "the master sees the reset")
+    cluster.run("new")
+    cluster.check_service()
+
+
 def test_a_new_agent_does_not_get_the_shutdown_of_its_predecessor(start):
     cluster = start(**PATIENT)
     call = {"type": "MARK_AGENT_GONE", "mark_agent_gone": {"agent_id": {"value": cluster.agent.state()["id"]}}}

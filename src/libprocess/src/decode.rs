@@ -32,6 +32,8 @@ pub struct Limits {
 const HEADERS: usize = 32;
 const MAX_HEADERS: usize = 4096;
 
+const PROXY_HEADERS: [&str; 5] = ["Via", "Forwarded", "X-Forwarded-For", "X-Forwarded-Proto", "X-Real-IP"];
+
 /// A line with a chunk's size may not be longer.
 const MAX_CHUNK_LINE: usize = 1024;
 
@@ -126,6 +128,7 @@ pub struct Decoder {
     body: BytesMut,
     /// The last sender: connections carry the messages of few.
     last_from: Option<(Vec<u8>, Sender)>,
+    may_be_proxied: bool,
 }
 
 impl Decoder {
@@ -138,12 +141,18 @@ impl Decoder {
             gzip: false,
             body: BytesMut::new(),
             last_from: None,
+            may_be_proxied: false,
         }
     }
 
     /// Whether the connection is between two requests.
     pub fn is_idle(&self) -> bool {
         self.state == State::Head && self.scanned == 0
+    }
+
+    /// Whether the first message looks as if an HTTP proxy had forwarded it. The sender's other messages may then use other connections.
+    pub(crate) fn may_be_proxied(&self) -> bool {
+        self.may_be_proxied
     }
 
     /// The message whose body is incomplete, and how much of that has arrived.
@@ -278,6 +287,10 @@ impl Decoder {
             self.scanned = 0;
             return Ok(Some(Decoded::Http));
         };
+        if self.last_from.is_none() {
+            let is_proxy_header = |name: &str| PROXY_HEADERS.iter().any(|known| known.eq_ignore_ascii_case(name));
+            self.may_be_proxied = head.close || request.headers.iter().any(|header| is_proxy_header(header.name));
+        }
         let from = match &self.last_from {
             Some((text, sender)) if text == from => sender.clone(),
             _ => {

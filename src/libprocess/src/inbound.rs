@@ -309,7 +309,7 @@ impl Connection {
         let member = self.member.get_or_insert_with(|| {
             let requested = if first.name == PROBE { crate::link::Position::parse(&first.body) } else { None };
             let joined = self.node.sessions.join(requested);
-            greeting = Some(joined.1);
+            greeting = (!self.decoder.may_be_proxied()).then_some(joined.1);
             joined.0
         });
         // A probe does not wait for an old connection that is held back by a full mailbox.

@@ -22,6 +22,7 @@ mod session;
 #[cfg(test)]
 mod tests;
 mod unanswered;
+mod uptime;
 
 use std::time::Duration;
 
@@ -29,12 +30,16 @@ pub use self::resend::Resend;
 pub use self::session::{Greeting, Position, Session};
 pub use self::unanswered::Sent;
 use self::unanswered::Unanswered;
+pub(crate) use self::uptime::metrics_show_successor;
 
 /// How often [`Link::check`] is called while messages are unanswered.
 pub const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The shortest time between the starts of two connection attempts.
 pub const ATTEMPT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The longest wait for a stall's first probe.
+const MAX_PROBE_DELAY: Duration = Duration::from_secs(30);
 
 /// After a dial of this length, the address may belong to another process than the one that the messages are for.
 const SLOW_DIAL: Duration = Duration::from_secs(1);
@@ -86,7 +91,7 @@ pub struct Replacement {
     /// The size of each kept message, in order, and whether to write it again.
     pub messages: Vec<(usize, bool)>,
     /// The peer could be a successor. Keep the old socket until it is answered, times out or the link is renewed.
-    /// Until then, its reset breaks the link.
+    /// Until then, its reset breaks the link if the peer's uptime confirms a restart.
     pub watch_old_socket: bool,
     /// A [`Resend::ReportIfDead`] was dropped. Report an exit to the linkers, but keep the link.
     pub report_loss: bool,
@@ -128,6 +133,8 @@ pub struct Link {
     opening_probe: Option<Duration>,
     is_identifying: bool,
     stall: Option<Stall>,
+    /// Doubles while replacements bring no answer. Each restarts its message, and TCP may need longer, for example to find the path's MTU.
+    first_probe_delay: Duration,
     is_probing: bool,
     /// Whether there was a registration since the last answer.
     is_renewed: bool,
@@ -144,6 +151,7 @@ impl Link {
             opening_probe: is_slow.then_some(now),
             is_identifying: is_slow,
             stall: None,
+            first_probe_delay: ATTEMPT_INTERVAL,
             is_probing: false,
             is_renewed: false,
         }
@@ -203,6 +211,7 @@ impl Link {
         }
         self.is_identifying = false;
         self.is_renewed = false;
+        self.first_probe_delay = ATTEMPT_INTERVAL;
         if self.unanswered.is_empty() {
             self.stall = None;
         }
@@ -224,7 +233,7 @@ impl Link {
             self.peer == Peer::Anonymous && self.unanswered.strictest() > Resend::ReportIfDead;
         // TCP repairs the loss of a few packets before the first probe.
         let stall = self.stall.get_or_insert(Stall {
-            next_probe: now + ATTEMPT_INTERVAL,
+            next_probe: now + self.first_probe_delay,
             reachable: None,
         });
         if self.is_probing || now < stall.next_probe || is_hopeless {
@@ -286,6 +295,7 @@ impl Link {
             && position.session == greeting.session
         {
             self.stall = None;
+            self.first_probe_delay = MAX_PROBE_DELAY.min(self.first_probe_delay * 2);
             let messages = self.unanswered.retain(|_| true);
             return Ok(Some(Replacement {
                 messages,
@@ -317,9 +327,7 @@ impl Link {
             Peer::Known { incarnation, .. } => incarnation == greeting.incarnation,
             Peer::Anonymous => false,
             Peer::Silent { since } => {
-                // The two clocks may run at slightly different rates.
-                let waited = sent_at.saturating_sub(since);
-                greeting.uptime >= waited - waited / 1000
+                !uptime::started_within(greeting.uptime, sent_at.saturating_sub(since))
             }
         };
         if is_same { Ok(()) } else { Err(OtherProcess) }

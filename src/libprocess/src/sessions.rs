@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use tokio::sync::OwnedMutexGuard;
 
@@ -38,6 +38,7 @@ pub(crate) struct Sessions {
     /// A keyed hash with a key from the operating system.
     secret: RandomState,
     started: Instant,
+    started_by_wall_clock: SystemTime,
     table: Mutex<Table>,
 }
 
@@ -46,6 +47,7 @@ impl Sessions {
         Arc::new(Self {
             secret: RandomState::new(),
             started: Instant::now(),
+            started_by_wall_clock: SystemTime::now(),
             table: Mutex::default(),
         })
     }
@@ -78,10 +80,12 @@ impl Sessions {
             position,
             closed_by_sender: false,
         };
+        // The monotonic clock stops while a machine is suspended, and too short an uptime breaks links.
+        let wall_clock_age = self.started_by_wall_clock.elapsed().unwrap_or_default();
         let greeting = Greeting {
             incarnation: self.secret.hash_one("incarnation"),
             session: position.session,
-            uptime: self.uptime(),
+            uptime: self.uptime().max(wall_clock_age),
         };
         (member, greeting)
     }
@@ -129,6 +133,14 @@ impl Drop for Member {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_suspension_counts_as_uptime() {
+        let suspension = Duration::from_secs(100);
+        let mut sessions = Sessions::new();
+        Arc::get_mut(&mut sessions).unwrap().started_by_wall_clock -= 2 * suspension;
+        assert!(sessions.join(None).1.uptime > suspension);
+    }
 
     #[test]
     fn ended_connections_take_bounded_memory_and_never_displace_an_open_one() {

@@ -114,3 +114,13 @@ fn a_head_that_ends_oddly_is_the_same_however_it_is_cut() {
         }
     }
 }
+
+#[test]
+fn the_first_message_shows_an_http_proxy() {
+    for (header, expected) in [("Connection: Keep-Alive", false), ("Connection: close", true), ("via: 1.1 proxy", true)] {
+        let request = format!("POST /master/name HTTP/1.1\r\nLibprocess-From: a@10.0.0.1:1\r\n{header}\r\nContent-Length: 0\r\n\r\n");
+        let mut decoder = Decoder::new(Limits { max_header: 1024, max_body: 1024 });
+        assert!(matches!(decoder.decode(&mut BytesMut::from(request.as_str())), Ok(Decoded::Message(_))));
+        assert_eq!(decoder.may_be_proxied(), expected, "{header}");
+    }
+}

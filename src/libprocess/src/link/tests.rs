@@ -185,3 +185,26 @@ fn a_queued_shutdown_keeps_the_connection_to_an_anonymous_peer() {
         Ok(None)
     );
 }
+
+#[test]
+fn replacements_back_off_until_a_message_is_answered() {
+    let mut link = stalled(Some(OURS), &[Resend::Never; 2]);
+    let mut now = 2;
+    for (is_answered, delay) in [
+        (false, 2),
+        (false, 4),
+        (false, 8),
+        (false, 16),
+        (false, 30),
+        (true, 1),
+    ] {
+        probe(&mut link, now, Some(OURS)).unwrap().unwrap();
+        if is_answered {
+            link.answered(None).unwrap();
+        }
+        let next_probe =
+            (now..200).find(|second| link.check(at(*second), retransmitting(1)) != Check::Again);
+        now += delay;
+        assert_eq!(next_probe, Some(now));
+    }
+}

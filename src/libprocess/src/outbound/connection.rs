@@ -102,6 +102,8 @@ struct Connection {
     copies: Copies,
     responses: Responses,
     replaced: Replaced,
+    /// When the stream was opened, or last had all its messages answered.
+    peer_alive_at: Duration,
     is_finished: bool,
 }
 
@@ -122,6 +124,7 @@ impl Connection {
             copies: Copies::default(),
             responses: Responses::new(),
             replaced: Replaced::default(),
+            peer_alive_at: node.sessions.uptime(),
             is_finished: false,
         }
     }
@@ -165,6 +168,7 @@ impl Connection {
                     node.outbound.written(socket, written?);
                     if !self.link.awaits_answer() {
                         next_check = None;
+                        self.peer_alive_at = node.sessions.uptime();
                     }
                 }
                 () = until(next_check) => {
@@ -218,7 +222,7 @@ impl Connection {
     /// Switches to the probed connection if the link says so.
     fn follow_probe(
         &mut self,
-        node: &NodeInner,
+        node: &Arc<NodeInner>,
         address: Address,
         socket: &Socket,
         probed: Option<Probed>,
@@ -236,8 +240,10 @@ impl Connection {
         let old = std::mem::replace(&mut self.stream, probed.stream);
         tcp::reset_on_close(old.socket());
         if replacement.watch_old_socket {
-            self.replaced.watch(old);
+            self.replaced
+                .watch(Arc::clone(node), address, old, self.peer_alive_at);
         }
+        self.peer_alive_at = node.sessions.uptime();
         self.responses = probed.responses;
         self.flushing = None;
         self.unwritten = self.copies.retain(&replacement.messages);
