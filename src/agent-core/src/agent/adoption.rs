@@ -3,6 +3,8 @@
 //! The master has forgotten it, for example after a repeated exit message. That mistake must not end its tasks: it gets the
 //! new ones too if it is what the master asked for. Otherwise only the new tasks are dropped.
 
+use std::sync::Arc;
+
 use proto::mesos::ExecutorInfo;
 use proto::mesos::task_status::Reason;
 use record::warning;
@@ -41,20 +43,16 @@ impl Agent {
             return true;
         }
         let framework = &existing.framework;
-        self.drop_tasks(
-            framework,
-            &launch.framework,
-            &launch.tasks,
-            Some(&existing.id),
-            Reason::ExecutorTerminated,
-            EXISTS,
-        );
+        self.drop_launch_for(existing, launch);
         if is_usable {
             warning!(
                 self,
                 [existing],
                 "Dropped a launch that has other settings for the running executor {existing}"
             );
+            if let Some(executor) = self.executor_mut(framework, &existing.id) {
+                executor.refused_info = Some(Arc::clone(&launch.executor));
+            }
             // The master must unlist the executor that it asked for. The next report names the one that runs.
             self.send_exited_executor(framework, &existing.id, -1);
             self.report_forgotten_executor();
@@ -62,5 +60,26 @@ impl Agent {
             self.executor_not_launched(framework, &existing.id, launch.launch_executor);
         }
         false
+    }
+
+    /// The same for a launch that expects an executor. It may expect the one that was refused.
+    pub(super) fn join_or_drop(&mut self, existing: &Executor, launch: &PendingLaunch) -> bool {
+        let refused = existing.refused_info.as_deref();
+        if refused.is_some_and(|refused| has_same_settings(refused, &launch.executor)) {
+            self.drop_launch_for(existing, launch);
+            return false;
+        }
+        true
+    }
+
+    fn drop_launch_for(&mut self, existing: &Executor, launch: &PendingLaunch) {
+        self.drop_tasks(
+            &existing.framework,
+            &launch.framework,
+            &launch.tasks,
+            Some(&existing.id),
+            Reason::ExecutorTerminated,
+            EXISTS,
+        );
     }
 }

@@ -122,6 +122,7 @@ impl Agent {
     ) -> bool {
         match (pending.launch_executor, existing) {
             (Some(true), Some(existing)) => self.adopt_or_drop(existing, pending),
+            (Some(false), Some(existing)) => self.join_or_drop(existing, pending),
             (Some(false), None) if !pending.generated => {
                 self.drop_tasks(
                     framework,
@@ -134,7 +135,7 @@ impl Agent {
                 // The framework stays until the update is acknowledged.
                 false
             }
-            (None, _) | (Some(true), None) | (Some(false), _) => true,
+            (None, _) | (Some(_), None) => true,
         }
     }
 
@@ -198,6 +199,7 @@ impl Agent {
             recovered: false,
             pending_statuses: OrdMap::new(),
             kills: OrdMap::new(),
+            refused_info: None,
         };
         info!(
             self,

@@ -109,6 +109,7 @@ impl Agent {
             recovered: true,
             pending_statuses: OrdMap::new(),
             kills: OrdMap::new(),
+            refused_info: None,
             info: Arc::new(info),
         };
         for mut task in run.tasks {

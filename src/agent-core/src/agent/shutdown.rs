@@ -7,6 +7,9 @@ use super::Agent;
 use crate::ids::{FrameworkId, Pid};
 use crate::state::AgentState;
 
+/// A shutdown names no agent. With this reason, which all masters use, it is for one that has an ID.
+const MARKED_GONE: &str = "Agent has been marked gone";
+
 impl Agent {
     /// `from` is `None` for a signal; then the agent unregisters.
     pub(super) fn shutdown(&mut self, from: Option<&Pid>, message: &str) {
@@ -14,6 +17,10 @@ impl Agent {
             if !self.is_master(from) {
                 let expected = self.master_text();
                 warning!(self, [from], "Ignoring shutdown message from {from} because it is not from the registered master: {expected}");
+                return;
+            }
+            if self.id.is_none() && message == MARKED_GONE {
+                warning!(self, [from], "Ignoring shutdown message from {from} because it is for an agent that was marked gone, and this agent has no ID yet");
                 return;
             }
             let because = if message.is_empty() { String::new() } else { format!(" because '{message}'") };

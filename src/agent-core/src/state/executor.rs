@@ -110,6 +110,8 @@ pub struct Executor {
     pub pending_statuses: OrdMap<TaskId, Vector<PendingStatus>>,
     /// Kills of launched tasks. They are repeated when it subscribes again, because its old stream may have lost them.
     pub(crate) kills: OrdMap<TaskId, Option<mesos::KillPolicy>>,
+    /// The other settings with which the master last asked for a new executor with this ID.
+    pub(crate) refused_info: Option<Arc<mesos::ExecutorInfo>>,
 }
 
 fn without_secrets(task: Arc<mesos::Task>, secrets: Secrets) -> Arc<mesos::Task> {

@@ -50,6 +50,7 @@ impl Script {
                 let target = validation::destroy_executor::Target { framework: word(2)?, executor: word(3)?, task: word(4)? };
                 validation::destroy_executor::DestroyExecutor(target).into()
             }
+            "gone" => m::ShutdownMessage { message: Some("Agent has been marked gone".into()) }.into(),
             "shutdown" => m::ShutdownMessage { message: None }.into(),
             "update-framework" => m::UpdateFrameworkMessage {
                 framework_id: framework_id(2)?,
