@@ -113,7 +113,7 @@ pub(crate) enum Decision {
     RemoveUnstartedExecutor(ExecutorKey),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) enum KillReason {
     /// An accepted KILL may not have arrived.
     Repeated,
@@ -230,7 +230,11 @@ impl Launches {
     /// Whether a report of this agent can make the master repeat a kill, a shutdown or an acknowledgement.
     pub(crate) fn awaits_end_on(&self, agent: &AgentId) -> bool {
         self.agents.get(agent).is_some_and(|record| {
-            !record.tasks.is_empty() || record.executors.values().any(|run| run.must_end)
+            !record.tasks.is_empty()
+                || record
+                    .executors
+                    .values()
+                    .any(|run| run.must_end && !run.is_away())
         })
     }
 

@@ -8,12 +8,23 @@ use super::{
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use crate::state::{State, Task};
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum PlainKill {
+    BeforePolicy,
+    AfterPolicy,
+}
+
+fn grace_period(policy: Option<KillPolicy>) -> Option<i64> {
+    Some(policy?.grace_period?.nanoseconds)
+}
+
 /// The accepted calls that end one launch.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Orders {
-    kill: bool,
-    /// The one with the shortest grace period, because a later KILL cannot extend that.
-    pub(super) policy: Option<KillPolicy>,
+    /// A KILL without a grace period. The task's own then applies, which the master cannot compare with others.
+    plain_kill: Option<PlainKill>,
+    /// Of the other KILLs, the one with the shortest grace period, because a later KILL cannot extend that.
+    policy: Option<KillPolicy>,
     /// A SHUTDOWN of its command executor.
     shutdown: bool,
     /// The agent's last report lacked the task. If its launch still arrives, its first update repeats the calls.
@@ -21,13 +32,34 @@ pub(super) struct Orders {
 }
 
 impl Orders {
+    fn add_kill(&mut self, policy: Option<KillPolicy>) {
+        let Some(grace) = grace_period(policy) else {
+            self.plain_kill.get_or_insert(PlainKill::AfterPolicy);
+            return;
+        };
+        if grace_period(self.policy).is_none_or(|shortest| grace < shortest) {
+            self.policy = policy;
+            self.plain_kill = self.plain_kill.and(Some(PlainKill::BeforePolicy));
+        }
+    }
+
+    fn has_kill(&self) -> bool {
+        self.plain_kill.is_some() || self.policy.is_some()
+    }
+
+    /// The KILLs in their original order, or a plain one if there was none.
+    pub(super) fn kills(&self, key: &TaskKey, reason: KillReason) -> Vec<Decision> {
+        let kill = |policy| Decision::Kill(key.clone(), policy, reason);
+        match (self.plain_kill, self.policy) {
+            (None, _) | (_, None) => vec![kill(self.policy)],
+            (Some(PlainKill::BeforePolicy), policy) => vec![kill(None), kill(policy)],
+            (Some(PlainKill::AfterPolicy), policy) => vec![kill(policy), kill(None)],
+        }
+    }
+
     pub(super) fn repeat(&self, key: &TaskKey, decisions: &mut Vec<Decision>) {
-        if self.kill {
-            decisions.push(Decision::Kill(
-                key.clone(),
-                self.policy,
-                KillReason::Repeated,
-            ));
+        if self.has_kill() {
+            decisions.extend(self.kills(key, KillReason::Repeated));
         }
         if self.shutdown {
             decisions.push(Decision::RepeatShutdown((
@@ -42,7 +74,7 @@ impl LaunchState {
     pub(super) fn orders(&self) -> Option<Orders> {
         match self {
             Self::Ordered(orders) | Self::Away(orders) | Self::Stray(orders, _) => {
-                (orders.kill || orders.shutdown).then_some(*orders)
+                (orders.has_kill() || orders.shutdown).then_some(*orders)
             }
             Self::Acknowledged(_) => None,
         }
@@ -52,15 +84,7 @@ impl LaunchState {
 impl Launches {
     /// A KILL of a listed or unreachable task.
     pub(crate) fn kill(&mut self, state: &State, task: &Task, policy: Option<KillPolicy>) {
-        self.order(state, task, |orders| {
-            orders.kill = true;
-            let policies = orders.policy.into_iter().chain(policy);
-            orders.policy = policies.min_by_key(|policy| {
-                policy
-                    .grace_period
-                    .map_or(i64::MAX, |grace| grace.nanoseconds)
-            });
-        });
+        self.order(state, task, |orders| orders.add_kill(policy));
     }
 
     /// A SHUTDOWN. Returns whether the executor is known; otherwise nothing is remembered.

@@ -143,15 +143,15 @@ impl Launches {
             }
         } else if report.was_connected {
             // The report may be an old one, and no update may follow to end a new entry.
-            decisions.push(self.kill_stray(task));
+            decisions.extend(self.kill_stray(task));
         } else {
             self.add_stray(task, decisions);
         }
     }
 
-    fn kill_stray(&self, task: &Task) -> Decision {
-        let policy = self.orders_for(task).and_then(|orders| orders.policy);
-        Decision::Kill(key_of(task), policy, KillReason::Stray)
+    fn kill_stray(&self, task: &Task) -> Vec<Decision> {
+        let orders = self.orders_for(task).unwrap_or_default();
+        orders.kills(&key_of(task), KillReason::Stray)
     }
 
     /// For a live task of a report.
@@ -163,7 +163,7 @@ impl Launches {
             ));
             self.record_stray(task);
         }
-        decisions.push(self.kill_stray(task));
+        decisions.extend(self.kill_stray(task));
     }
 
     fn record_stray(&mut self, task: &Task) {
@@ -238,6 +238,10 @@ impl Launches {
             .agents
             .get(&task.agent_id)
             .is_some_and(|agent| agent.connected);
-        Vec::from_iter(is_connected.then(|| self.kill_stray(task)))
+        if is_connected {
+            self.kill_stray(task)
+        } else {
+            Vec::new()
+        }
     }
 }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use proto::mesos::internal::StatusUpdate;
 use proto::mesos::task_status::Reason;
 use proto::mesos::{TaskInfo, TaskState, TaskStatus};
 
@@ -158,6 +159,22 @@ impl Launches {
         let missed_shutdown = *unreported && run.must_end;
         run.state = RunState::Running { since };
         missed_shutdown.then_some(Decision::RepeatShutdown(key))
+    }
+
+    /// Takes an update of a live stray task. It can be the first sign of a run that started after the agent's report.
+    pub(super) fn shut_down_late_run(
+        &self,
+        agent: &AgentId,
+        framework: &FrameworkId,
+        update: &StatusUpdate,
+    ) -> Option<Decision> {
+        let executor = update
+            .executor_id
+            .as_ref()
+            .or(update.status.executor_id.as_ref())?;
+        let key = (framework.clone(), ExecutorId::from(executor));
+        let run = self.agents.get(agent)?.executors.get(&key)?;
+        (run.is_away() && run.must_end).then_some(Decision::RepeatShutdown(key))
     }
 
     /// Compares the listed executors with a report, whose tasks are `reported_tasks`.

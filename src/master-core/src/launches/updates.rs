@@ -95,6 +95,7 @@ impl Launches {
                 decisions.push(Decision::CheckDrained);
             } else if !is_recorded && runs {
                 decisions.push(Decision::Kill(key.clone(), None, KillReason::Stray));
+                decisions.extend(self.shut_down_late_run(agent, &key.0, update));
             }
         }
         (Subject::Stray, decisions)

@@ -394,7 +394,7 @@ pub fn status_update(words: &Words) -> m::StatusUpdateMessage {
             timestamp: 1.0,
             uuid: uuid.filter(|_| !words.has("nouuid")),
             latest_state: words.key("latest").map(build::task_state),
-            executor_id: None,
+            executor_id: words.key("executor").map(|id| ExecutorId { value: id.into() }),
         },
         pid: (!words.has("nopid")).then(|| words.at(1).into()),
     }
