@@ -2,12 +2,21 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use record::{info, warning, words};
 
 use crate::ids::FrameworkId;
 use crate::master::Master;
 use crate::records::ALLOCATOR;
+use crate::time::Instant;
+
+/// Doctor lists an unused revive for a day, so each new one is listed for at least the other half.
+const REVIVE_REPLACED_AFTER: Duration = Duration::from_secs(12 * 3600);
+
+fn first_recent_revive(earlier: Option<Instant>, now: Instant) -> Instant {
+    earlier.filter(|earlier| now - *earlier < REVIVE_REPLACED_AFTER).unwrap_or(now)
+}
 
 impl Master {
     pub(crate) fn suppress(&mut self, id: &FrameworkId, roles: &[String]) {
@@ -44,7 +53,7 @@ impl Master {
     fn note_suppression(&mut self, id: &FrameworkId, roles: &BTreeSet<String>, suppressed: bool) {
         let now = self.now.instant;
         let Some(framework) = self.framework_mut(id) else { return };
-        framework.unused_revive = if suppressed { None } else { framework.unused_revive.or(Some(now)) };
+        framework.unused_revive = if suppressed { None } else { Some(first_recent_revive(framework.unused_revive, now)) };
         let roles = if roles.is_empty() { framework.roles.clone() } else { roles.clone() };
         for role in &roles {
             if suppressed {
@@ -60,5 +69,18 @@ impl Master {
         for role in roles {
             counters.suppressed.insert(Arc::from(role), suppressed);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_old_unused_revive_does_not_hide_a_new_one() {
+        let hour = |hours: u64| Instant(0) + Duration::from_secs(hours * 3600);
+        assert_eq!(first_recent_revive(Some(hour(0)), hour(1)), hour(0));
+        assert_eq!(first_recent_revive(Some(hour(0)), hour(23)), hour(23));
+        assert_eq!(first_recent_revive(Some(hour(0)), hour(48)), hour(48));
     }
 }

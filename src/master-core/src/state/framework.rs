@@ -129,7 +129,7 @@ pub struct Framework {
     pub last_decline: Option<Instant>,
     /// When it last used an offer.
     pub last_launch: Option<Instant>,
-    /// Its first REVIVE since it last used an offer or suppressed.
+    /// Its first REVIVE since it last used an offer or suppressed. After 12 hours, the next one replaces it.
     pub unused_revive: Option<Instant>,
     /// When it subscribed, or last received or responded to an offer of CPUs and memory.
     pub last_served: Instant,
