@@ -130,10 +130,14 @@ impl Ledger {
         &(available - &counted) + &allowed
     }
 
+    /// The limit that applies to the role for one resource.
+    pub(crate) fn limit(&self, role: &str, name: &str) -> Option<Scalar> {
+        self.sums.quotas.get(self.account(role))?.limits.get(name)
+    }
+
     /// Whether the role's limits and the headroom allow this amount.
     pub(crate) fn has_room(&self, role: &str, name: &str, amount: Scalar) -> bool {
-        let role = self.account(role);
-        let limit = self.sums.quotas.get(role).and_then(|quota| quota.limits.get(name));
+        let limit = self.limit(role, name);
         (self.required.is_empty() || self.available.get(name) - self.required.get(name) >= amount)
             && limit.is_none_or(|limit| limit - self.consumed(role).get(name) >= amount)
     }

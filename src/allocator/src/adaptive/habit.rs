@@ -114,6 +114,7 @@ impl Habit {
         (self.last_launch, self.demands) = (Some(now), 0);
         self.claims.agents.clear();
         self.has_declined = false;
+        self.turns.unused_requests = 0;
     }
 
     pub(super) fn has_launched_since(&self, time: Duration) -> bool {
@@ -177,6 +178,7 @@ impl Habit {
         if self.demand.is_none() {
             (self.claims, self.demands) = Default::default();
             self.turns.has_request = false;
+            self.turns.unused_requests = 0;
         }
         self.backoff.expire(now);
     }

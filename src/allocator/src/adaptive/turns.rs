@@ -6,12 +6,14 @@
 //! During a turn, agents on which tasks end are withheld from those who come after the client in the allocation order. That is all such
 //! agents in the first interval, and then only those with the most room. Times are counted in allocation intervals.
 
+mod order;
 mod withheld;
 
 use std::collections::BTreeMap;
 
 use resources::ResourceQuantities;
 
+pub(super) use order::LastTurns;
 pub(crate) use withheld::Withheld;
 
 use super::backoff::GRACE;
@@ -46,6 +48,8 @@ struct Turn {
     agents: BTreeMap<AgentKey, u64>,
     /// What it has left idle. The whole cluster for one interval is 1.
     cost: f64,
+    /// The same for a quota limit that the client shares. It delays the next turn, but does not shorten this one.
+    quota_cost: f64,
     /// The client holds only fragments. They count toward its share and its guarantee, so the order would never let it have more.
     /// It therefore goes first on the agents of this turn, which ends with a [`Handover`].
     overrides_order: bool,
@@ -77,18 +81,11 @@ pub(super) struct Turns {
     regular: Option<Turn>,
     /// The earliest interval for the next regular turn.
     next_regular: u64,
+    /// Every second regular turn goes by share, so that a long queue cannot delay the smallest share.
+    is_next_by_share: bool,
     /// Spares a client that has shown demand the wait for its regular turn. It ends with a launch.
     requested: Option<Turn>,
     handovers: Vec<Handover>,
-}
-
-/// When a client last had each kind of turn.
-#[derive(Clone, Debug, Default)]
-pub(super) struct LastTurns {
-    regular: u64,
-    requested: u64,
-    /// Whether it has shown demand since its last requested turn began.
-    pub(super) has_request: bool,
 }
 
 impl Turns {
@@ -185,8 +182,9 @@ impl Allocator {
                 .regular
                 .take_if(|turn| !allocator.continue_turn(turn, &mut turns.handovers))
             {
+                let cost = ended.cost.max(ended.quota_cost);
                 let period =
-                    ((ended.cost * PERIOD_PER_COST) as u64).clamp(SHORTEST_PERIOD, LONGEST_PERIOD);
+                    ((cost * PERIOD_PER_COST) as u64).clamp(SHORTEST_PERIOD, LONGEST_PERIOD);
                 turns.next_regular = allocator.intervals + period.saturating_sub(ended.age).max(1);
             }
             turns.requested.take_if(|turn| {
@@ -197,7 +195,10 @@ impl Allocator {
                 return;
             }
             if turns.regular.is_none() && allocator.intervals >= turns.next_regular {
-                turns.regular = allocator.begin_regular_turn();
+                turns.regular = allocator.begin_regular_turn(turns.is_next_by_share);
+                if turns.regular.is_some() {
+                    turns.is_next_by_share = !turns.is_next_by_share;
+                }
             }
             if turns.requested.is_none() {
                 turns.requested = allocator.begin_requested_turn();
@@ -244,6 +245,7 @@ impl Allocator {
 
     /// Narrows the turn to the agents with the most room. Returns whether it goes on.
     fn continue_turn(&mut self, turn: &mut Turn, handovers: &mut Vec<Handover>) -> bool {
+        turn.quota_cost += self.withheld_part_of_limit(turn).unwrap_or_default();
         turn.age += 1;
         turn.width = turn
             .width
@@ -299,63 +301,5 @@ impl Allocator {
             return false;
         }
         goes_on && !best.is_empty
-    }
-
-    /// The clients that may need more than a fragment, furthest below their share first.
-    fn turn_candidates(&mut self) -> Vec<(Client, LastTurns)> {
-        let mut candidates = Vec::new();
-        let Some(adaptive) = &self.adaptive else {
-            return candidates;
-        };
-        for role_key in self.role_sorter.sort(&self.totals, &mut self.chance).iter() {
-            let Some(role) = self.roles.get_mut(role_key) else {
-                continue;
-            };
-            for key in role.sorter.sort(&self.totals, &mut self.chance).iter() {
-                let client = (*role_key, *key);
-                // With a minimum of its own, it is not even offered the fragments.
-                let has_minimum = self.frameworks.get(key).is_some_and(|framework| {
-                    framework
-                        .options
-                        .min_allocatable_resources
-                        .contains_key(&*role.name)
-                });
-                if let Some(habit) = adaptive.habits.get(&client)
-                    && (has_minimum || !habit.uses_its_offers(adaptive.now))
-                {
-                    candidates.push((client, habit.turns.clone()));
-                }
-            }
-        }
-        candidates
-    }
-
-    fn begin_regular_turn(&mut self) -> Option<Turn> {
-        let candidates = self.turn_candidates().into_iter();
-        let (client, mut last) = candidates.min_by_key(|(_, last)| last.regular)?;
-        last.regular = self.intervals;
-        self.begin_turn(client, last)
-    }
-
-    fn begin_requested_turn(&mut self) -> Option<Turn> {
-        let candidates = self.turn_candidates().into_iter();
-        let requesting = candidates
-            .filter(|(client, last)| last.has_request && !self.has_just_launched(*client));
-        let (client, mut last) = requesting.min_by_key(|(_, last)| last.requested)?;
-        last.requested = self.intervals;
-        last.has_request = false;
-        self.begin_turn(client, last)
-    }
-
-    fn begin_turn(&mut self, client: Client, last: LastTurns) -> Option<Turn> {
-        self.adaptive.as_mut()?.habits.get_mut(&client)?.turns = last;
-        Some(Turn {
-            client,
-            age: 0,
-            width: self.agents.len(),
-            agents: BTreeMap::new(),
-            cost: 0.0,
-            overrides_order: false,
-        })
     }
 }

@@ -156,3 +156,84 @@ fn a_turn_delays_others_only_briefly_on_an_agent_that_never_runs_empty() {
         "{waits:?}"
     );
 }
+
+/// The role `spark` has the largest share, so turns in it withhold nothing from the batch team.
+fn cluster_with_a_large_role() -> Model {
+    let mut model = cluster(10, &[]);
+    let service = Team {
+        wants: 6,
+        cpus: 8,
+        ..POLITE
+    };
+    model.add("spark/service", service).pass(2.0);
+    model
+        .add("batch", SMALL_TASKS)
+        .add("jobs", Team { cpus: 6, ..POLLER })
+        .pass(QUIET_SECONDS);
+    model
+}
+
+#[test]
+fn newcomers_do_not_use_up_the_turns() {
+    let mut model = cluster_with_a_large_role();
+    for number in 0..12 {
+        model.add(&format!("spark/{number}"), DECLINER).pass(8.0);
+        if number == 2 {
+            model.team("jobs").wants = 1;
+        }
+    }
+    assert_eq!(model.team("jobs").launched, 1);
+}
+
+#[test]
+fn idle_frameworks_with_larger_shares_do_not_use_up_the_turns() {
+    let mut model = cluster_with_a_large_role();
+    for number in 0..12 {
+        model.add(&format!("spark/{number}"), DECLINER);
+    }
+    for _ in 0..3 {
+        model.pass(QUIET_SECONDS).team("jobs").wants = 1;
+        let seconds = wait(&mut model, "jobs");
+        assert!(seconds <= 60, "{seconds} s");
+    }
+}
+
+#[test]
+fn turns_under_a_shared_limit_cost_little() {
+    let mut model = full_cluster(1, &["quota batch limits=cpus:1", "quota eng limits=cpus:6"]);
+    model
+        .run
+        .command("agent large cpus:400;mem:409600;ports:[1-100]");
+    model
+        .add("eng/batch", BATCH)
+        .add("eng/idle", DECLINER)
+        .pass(QUIET_SECONDS);
+    let busy: usize = (0..600).map(|_| model.pass(0.3).running("eng/batch")).sum();
+    let percent = 100 * busy / (600 * 6);
+    assert!(percent >= 88, "{percent} % of the limit");
+}
+
+#[test]
+fn revives_for_a_task_that_fits_nowhere_cost_little() {
+    let mut model = full_cluster(2, &[]);
+    model.add("web", Team { cpus: 9, ..POLLER });
+    let samples: Vec<_> = (0..100)
+        .map(|_| model.want("web", 1).pass(3.1).running("batch"))
+        .collect();
+    let busy: usize = samples[20..].iter().sum();
+    let percent = 100 * busy / (80 * 16);
+    assert!(percent >= 80, "{percent} % of the CPUs");
+
+    *model.team("web") = Team { cpus: 4, ..POLLER };
+    assert!(wait(model.want("web", 1), "web") <= 60);
+}
+
+#[test]
+fn holders_with_a_limit_start_larger_tasks() {
+    for team in [MERGER, KEEPER] {
+        let mut model = full_cluster(10, &["quota jobs limits=cpus:8"]);
+        model.pass(18.0).add("jobs", Team { cpus: 4, ..team });
+        let seconds = quiet_wait(&mut model, "jobs");
+        assert!(seconds <= 90, "{seconds} s");
+    }
+}

@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use resources::Resources;
 
+use super::Turn;
 use crate::adaptive::Client;
 use crate::allocator::Allocator;
 use crate::ids::AgentKey;
 use crate::quota::{Ledger, counts};
 
 /// In the first intervals of a turn, room under the client's quota limit adds up too.
+/// That includes agents which the client cannot use, because others would use up the room there.
 const QUOTA_INTERVALS: u64 = 5;
 
 /// What a turn in this role withholds from the remaining clients, while a round visits one agent.
@@ -64,6 +66,33 @@ impl Allocator {
         let allowed = ledger.within_limits(&role, &counted, &Default::default());
         let is_cut = allowed.cpus() != counted.cpus() || allowed.mem() != counted.mem();
         is_cut.then_some(Withheld::Quota(role))
+    }
+
+    /// The fraction of a quota limit that the turn now keeps from other clients under that limit.
+    pub(super) fn withheld_part_of_limit(&mut self, turn: &Turn) -> Option<f64> {
+        if turn.age >= QUOTA_INTERVALS {
+            return None;
+        }
+        let ledger = self.open_ledger()?;
+        let account = ledger.account(&self.roles.get(&turn.client.0)?.name);
+        let is_shared = self.roles.values().any(|role| {
+            let mut others = role.frameworks.iter().filter(|key| **key != turn.client.1);
+            ledger.account(&role.name) == account && others.any(|key| role.sorter.is_active(*key))
+        });
+        if !is_shared {
+            return None;
+        }
+        let parts = ["cpus", "mem"].into_iter().filter_map(|name| {
+            let limit = ledger.limit(account, name)?;
+            let room = limit - ledger.consumed(account).get(name);
+            let cuts_offers = self
+                .agents
+                .values()
+                .any(|agent| agent.total.scalar(name) > Some(room));
+            (cuts_offers && limit.value() > 0.0).then(|| room.value().max(0.0) / limit.value())
+        });
+        // The scarcer resource decides how much more the others could have run.
+        parts.min_by(f64::total_cmp)
     }
 
     /// The client that goes first on the agent, whatever its share. Only guarantees come before it.
