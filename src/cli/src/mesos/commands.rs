@@ -204,7 +204,10 @@ impl Command {
             }
             Self::Quota { command } => {
                 command
-                    .unwrap_or(role::Quota::Show { role: None })
+                    .unwrap_or(role::Quota::Show {
+                        role: None,
+                        watch: Default::default(),
+                    })
                     .run(options)
                     .await
             }
@@ -216,7 +219,7 @@ impl Command {
             }
             Self::Maintenance { command } => {
                 command
-                    .unwrap_or(maintenance::Command::Status)
+                    .unwrap_or(maintenance::Command::Status(Default::default()))
                     .run(options)
                     .await
             }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use proto::mesos::v1::allocator::inverse_offer_status::Status;
-use proto::mesos::v1::maintenance::{Schedule, Window};
+use proto::mesos::v1::maintenance::{ClusterStatus, Schedule, Window};
 use proto::mesos::v1::{DurationInfo, MachineId, TimeInfo, Unavailability};
 use serde_json::Value;
 
@@ -18,13 +18,14 @@ use super::options::Options;
 use super::output::{escaped, note};
 use super::plan::{Preview, Touched};
 use super::table::Table;
+use super::watch::Watch;
 use super::{Failure, Kind, time};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
     /// List scheduled machines with the frameworks' replies (the default)
     #[command(aliases = ["list", "show"], after_help = "Example: mesos maintenance status")]
-    Status,
+    Status(Watch),
     /// Announce a window to frameworks; nothing is stopped until 'down'
     #[command(after_help = "Example: mesos maintenance schedule node7 --start 2h --duration 30m")]
     Schedule {
@@ -199,15 +200,13 @@ impl Command {
 
     pub async fn run(self, options: &Options) -> Result<(), Failure> {
         let cluster = &Cluster::find(options).await?;
-        let schedule = cluster
-            .ask(Read::GetMaintenanceSchedule)
-            .await?
-            .get_maintenance_schedule
-            .unwrap_or_default()
-            .schedule;
         let period = self.period();
         let (target, verb, state) = match &self {
-            Self::Status => return status(cluster, &schedule).await,
+            Self::Status(watch) => {
+                watch.print(cluster, list).await?;
+                warn_of_mismatches(cluster).await;
+                return Ok(());
+            }
             Self::Schedule { target, .. } => (
                 target,
                 "Ask frameworks to vacate",
@@ -225,6 +224,7 @@ impl Command {
             ),
             Self::Up(target) => (target, "End the maintenance of", "Up".to_owned()),
         };
+        let schedule = read_schedule(cluster).await?;
         let snapshot = cluster.snapshot().await?;
         let machines = target.find(&snapshot.agents, &schedule)?;
         let names = Vec::from_iter(
@@ -286,7 +286,7 @@ impl Command {
                 )
                 .await?;
             }
-            Self::Cancel(_) | Self::Status => {
+            Self::Cancel(_) | Self::Status(_) => {
                 reschedule(cluster, schedule, &machines, None).await?
             }
         }
@@ -334,13 +334,22 @@ async fn reschedule(
         .await
 }
 
-async fn status(cluster: &Cluster, schedule: &Schedule) -> Result<(), Failure> {
-    let status = cluster
-        .ask(Read::GetMaintenanceStatus)
-        .await?
-        .get_maintenance_status
+async fn read_schedule(cluster: &Cluster) -> Result<Schedule, Failure> {
+    let response = cluster.ask(Read::GetMaintenanceSchedule).await?;
+    Ok(response
+        .get_maintenance_schedule
         .unwrap_or_default()
-        .status;
+        .schedule)
+}
+
+async fn read_status(cluster: &Cluster) -> Result<ClusterStatus, Failure> {
+    let response = cluster.ask(Read::GetMaintenanceStatus).await?;
+    Ok(response.get_maintenance_status.unwrap_or_default().status)
+}
+
+async fn list(cluster: &Cluster) -> Result<String, Failure> {
+    let schedule = read_schedule(cluster).await?;
+    let status = read_status(cluster).await?;
     let mut table = Table::new(
         &["Hostname", "IP", "State", "Start", "Duration", "Replies"],
         &[],
@@ -391,8 +400,13 @@ async fn status(cluster: &Cluster, schedule: &Schedule) -> Result<(), Failure> {
             ]);
         }
     }
-    table.print(cluster.format)?;
-    if let Ok(agents) = cluster.agents().await {
+    table.text(cluster.format)
+}
+
+async fn warn_of_mismatches(cluster: &Cluster) {
+    if let Ok(status) = read_status(cluster).await
+        && let Ok(agents) = cluster.agents().await
+    {
         let known = agents.iter().filter_map(Machine::of_agent).collect();
         for machine in &status.draining_machines {
             if let Some(text) = Machine::of(&machine.id).mismatch(&known) {
@@ -400,5 +414,4 @@ async fn status(cluster: &Cluster, schedule: &Schedule) -> Result<(), Failure> {
             }
         }
     }
-    Ok(())
 }

@@ -36,6 +36,8 @@ pub enum Quota {
     Show {
         /// Only this role
         role: Option<String>,
+        #[command(flatten)]
+        watch: Watch,
     },
     /// Change the quota of the named resources; the others keep theirs
     #[command(after_help = "Example: mesos quota set dev --limit cpus:20,mem:64GB,gpus:none")]
@@ -258,7 +260,10 @@ impl Quota {
                 .unwrap_or_default()
         };
         let (target, new, force) = match self {
-            Self::Show { role } => return show_quota(&roles, role.as_deref(), cluster.format),
+            Self::Show { role, watch } => {
+                let list = async |cluster: &Cluster| list_quotas(cluster, role.as_deref()).await;
+                return watch.print(cluster, list).await;
+            }
             // Without force the master refuses even this while other guarantees exceed the cluster.
             Self::Remove(target) => (target, Bounds::default(), true),
             Self::Set {
@@ -300,9 +305,10 @@ impl Quota {
     }
 }
 
-fn show_quota(roles: &[Role], typed: Option<&str>, format: Format) -> Result<(), Failure> {
+async fn list_quotas(cluster: &Cluster, typed: Option<&str>) -> Result<String, Failure> {
+    let roles = roles(cluster).await?;
     let shown = match typed {
-        Some(typed) => vec![names::find(roles, typed)?],
+        Some(typed) => vec![names::find(&roles, typed)?],
         None => roles
             .iter()
             .filter(|role| !role.quota.guarantee.0.is_empty() || !role.quota.limit.0.is_empty())
@@ -312,7 +318,7 @@ fn show_quota(roles: &[Role], typed: Option<&str>, format: Format) -> Result<(),
     for Role { name, quota, .. } in &shown {
         table.row(&[name, &quota.guarantee, &quota.limit, &quota.consumed]);
     }
-    format.list(&shown, &table)
+    cluster.format.text(&shown, &table)
 }
 
 impl Weight {
