@@ -62,6 +62,14 @@ def test_a_pipe_gets_only_stdout_and_a_hint_where_stderr_has_more(mesos, batch, 
         assert (done.returncode, done.stdout, b"--stderr" in done.stderr) == (0, b"", is_hinted)
 
 
+def test_the_log_of_many_health_checks_does_not_hide_the_tasks_stderr(mesos, batch, terminal):
+    records = "for n in $(seq 3000); do echo 'I0131 12:34:56.123456  1234 checker_process.cpp:1] returned: 200'; done >&2"
+    batch.launch(["buried"], f"echo early | tr a-z A-Z >&2; {records}; exit 1")
+    batch.wait(["buried"])
+    assert "EARLY" in mesos("task show buried")
+    assert printed(terminal.run("mesos task logs buried -n 10")) == ["EARLY"]
+
+
 def test_an_unhealthy_task_shows_its_check_and_the_checks_output(mesos, batch):
     command = "echo no index | tr a-z A-Z; false"
     check = {"type": "COMMAND", "command": {"value": command}, "delay_seconds": 0, "grace_period_seconds": 0, "consecutive_failures": 0}
@@ -95,7 +103,7 @@ def test_a_watch_in_a_pipe_prints_each_change_once_and_outlasts_the_master(own_m
         said("second")
 
 
-@pytest.mark.parametrize("group", ["task", "service", "agent", "framework", "role", "reservation", "volume"])
+@pytest.mark.parametrize("group", ["task", "service", "agent", "framework", "role", "reservation", "volume", "quota", "maintenance"])
 def test_every_list_can_be_watched(master, tmp_path, group):
     with Mesos(tmp_path, master.address).running(f"{group} list --watch -o json") as (process, said):
         assert said("]\n") == "[]\n"

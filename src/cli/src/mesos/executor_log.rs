@@ -6,6 +6,7 @@
 const TIMESTAMP: &[u8] = b"I0000 00:00:00.000000 ";
 /// The thread ID, the file name and the line number fit into this many bytes.
 const MAX_SOURCE_LENGTH: usize = 48;
+/// Our executors and fetcher log under the same names as those of Apache Mesos.
 const SOURCES: [&str; 9] = [
     "exec.cpp",
     "executor.cpp",
@@ -111,7 +112,7 @@ fn is_log_record(text: &[u8]) -> bool {
         .split_whitespace()
         .nth(1)
         .and_then(|word| word.split_once(':'));
-    position.is_some_and(|(file, _)| SOURCES.contains(&file) || file.ends_with(".rs"))
+    position.is_some_and(|(file, _)| SOURCES.contains(&file))
 }
 
 #[cfg(test)]
@@ -132,8 +133,7 @@ mod tests {
 
     #[test]
     fn only_the_tasks_output_remains_however_the_file_is_split() {
-        let own =
-            "I0131 12:34:56.123456  1234 server.cpp:1] own\nChanging root to mine\nunfinished";
+        let own = "I0131 12:34:56.123456  1234 server.rs:1] own\nChanging root to mine\nunfinished";
         let file = format!(
             "Marked '/' as rslave\nChanging root to {RECORD} Forked command at 5\n/rootfs\n{own}\
              {RECORD} Sent SIGTERM to the following process trees:\n[ \n--- 5 sh\n]\n end\

@@ -11,9 +11,13 @@ use super::output::note;
 use super::{Failure, Kind, sandbox};
 
 const LAST_LINES: usize = 15;
-const LAST_BYTES: u64 = 8192;
-/// How many of Mesos's lines `--tail` looks past.
-const MOST_SKIPPED_LINES: usize = 200;
+const LAST_BYTES: usize = 8192;
+/// The executor logs every health check, so the search for the task's own lines widens in these steps.
+const WINDOW_BYTES: [u64; 3] = [1 << 13, 1 << 16, 1 << 20];
+/// A longer line is taken to be the task's own.
+const MAX_RECORD_LENGTH: usize = 1024;
+/// How many of Mesos's lines `--tail` looks past, at first and at most.
+const SKIPPED_LINES: [usize; 2] = [200, 10_000];
 
 /// What `task logs` prints.
 #[derive(Clone, PartialEq, Eq)]
@@ -151,9 +155,24 @@ async fn copy_own_lines(
 
 /// How many lines at the end of the file hold `wanted` lines of the task's own.
 async fn tail_with_own_lines(stderr: &Remote, wanted: usize) -> Result<usize, Failure> {
+    let mut own = Vec::new();
+    for skipped in SKIPPED_LINES {
+        own = own_line_positions(stderr, wanted.saturating_add(skipped)).await?;
+        if own.len() >= wanted {
+            break;
+        }
+    }
+    Ok(own
+        .get(own.len().saturating_sub(wanted))
+        .copied()
+        .unwrap_or(0))
+}
+
+/// Where the task's own lines are among the last `tail`, counted from the end.
+async fn own_line_positions(stderr: &Remote, tail: usize) -> Result<Vec<usize>, Failure> {
     let extent = Extent {
         follow: false,
-        tail: Some(wanted.saturating_add(MOST_SKIPPED_LINES)),
+        tail: Some(tail),
     };
     let mut end = Vec::new();
     let mut keep = |bytes: &[u8]| {
@@ -166,11 +185,10 @@ async fn tail_with_own_lines(stderr: &Remote, wanted: usize) -> Result<usize, Fa
     let mut own = Vec::new();
     for (index, line) in lines.iter().enumerate() {
         if !filter.push(line).is_empty() || !filter.flush_progress().is_empty() {
-            own.push(index);
+            own.push(lines.len() - index);
         }
     }
-    let first = own.get(own.len().saturating_sub(wanted));
-    Ok(first.map_or(0, |first| lines.len() - first))
+    Ok(own)
 }
 
 /// The last lines of stderr, without Mesos's routine ones.
@@ -180,12 +198,41 @@ pub async fn end_of_stderr(
     route: Route,
 ) -> Result<String, Failure> {
     let file = sandbox::open(cluster, task, "stderr", route).await?;
-    let start = file.size().await?.saturating_sub(LAST_BYTES);
-    let end = file.read(start, LAST_BYTES).await?;
-    let mut filter = Filter::default();
-    let mut own = filter.push(&end);
-    own.extend(filter.finish());
-    let text = String::from_utf8_lossy(&own);
+    let size = file.size().await?;
+    let mut own = Vec::new();
+    for window in WINDOW_BYTES {
+        own = own_bytes(&file, size.saturating_sub(window), size).await?;
+        if window >= size || own.split(|byte| *byte == b'\n').count() > LAST_LINES {
+            break;
+        }
+    }
+    let text = String::from_utf8_lossy(&own[own.len().saturating_sub(LAST_BYTES)..]);
     let lines: Vec<_> = text.lines().collect();
     Ok(lines[lines.len().saturating_sub(LAST_LINES)..].join("\n"))
+}
+
+async fn own_bytes(stderr: &Remote, start: u64, end: u64) -> Result<Vec<u8>, Failure> {
+    let mut bytes = Vec::new();
+    let mut offset = start;
+    while offset < end {
+        let piece = stderr.read(offset, end - offset).await?;
+        if piece.is_empty() {
+            break;
+        }
+        offset += piece.len() as u64;
+        bytes.extend(piece);
+    }
+    // The filter would not recognize the second half of a record.
+    if start > 0
+        && let Some(line_end) = bytes
+            .iter()
+            .take(MAX_RECORD_LENGTH)
+            .position(|byte| *byte == b'\n')
+    {
+        bytes.drain(..=line_end);
+    }
+    let mut filter = Filter::default();
+    let mut own = filter.push(&bytes);
+    own.extend(filter.finish());
+    Ok(own)
 }

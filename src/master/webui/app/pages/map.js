@@ -11,7 +11,7 @@ import { attributes, everyAgent, life } from './agents.js'
 const ON_FRONT_PAGE = 12
 const MOST_TILES = 200 // beyond that, an agent is one small cell
 const MOST_BLOCKS = 24 // beyond that, the tasks of one color share a block
-const SMALLEST_SHARE = 12 // percent of a cell, so that a small service is visible
+const SMALLEST_SHARE = 12 // percent of a cell, so that the highlighted service is visible
 const COLORS = 7 // --service-0 and so on in the style sheet
 const OTHER = 'other'
 const MEASURES = new Map([
@@ -111,7 +111,7 @@ function cell(machine, view) {
   const stops = []
   let filled = 0
   for (const { color, share } of blocks(machine, view, true)) {
-    filled += color === OTHER ? share : Math.max(share, SMALLEST_SHARE)
+    filled += view.service && color !== OTHER ? Math.max(share, SMALLEST_SHARE) : share
     stops.push(`var(--service-${color}) 0 ${Math.ceil(filled)}%`)
   }
   return h('a', { class: needsAttention(machine) ? 'cell attention' : 'cell', href: href(['agents', machine.agent.id]), title: `${machine.name}: ${summary(machine, view)}`,

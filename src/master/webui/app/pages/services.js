@@ -65,14 +65,15 @@ function casualties(stateOf) {
   const { tasks, latest, frameworks } = model()
   const since = Date.now() / 1000 - LOOP_WINDOW
   const recent = tasks.filter((task) => changedAt(task) > since && !frameworks.get(task.framework_id)?.unregistered_time)
-  const failing = new Set(recent.filter((task) => stateOf(task) === 'failed').map((task) => task.framework_id))
+  const hasFailed = (task) => stateOf(task) === 'failed' || (task.state === 'TASK_KILLED' && task.statuses.at(-1)?.healthy === false)
+  const failing = new Set(recent.filter(hasFailed).map((task) => task.framework_id))
   const streaks = new Map()
   for (const task of recent.filter((one) => failing.has(one.framework_id)).sort((a, b) => changedAt(a) - changedAt(b))) {
     const key = serviceKey(task)
     const state = stateOf(task)
     const hasSettled = state === 'running' && changedAt(task) < Date.now() / 1000 - SETTLED
     if (!streaks.has(key) || state === 'finished' || hasSettled) streaks.set(key, [])
-    if (state === 'failed') streaks.get(key).push(task)
+    if (hasFailed(task)) streaks.get(key).push(task)
   }
   const named = findings().flatMap(({ objects = [] }) => objects).filter(({ kind }) => kind === 'task').map(({ framework_id: framework, id }) => latest.get(taskKey(framework, id)))
   return { looping: [...streaks.values()].filter(({ length }) => length >= LOOP_FAILURES).flat(), named: named.filter((task) => task && !isActive(task)) }

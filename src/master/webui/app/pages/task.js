@@ -73,7 +73,8 @@ export function task({ framework, task: id, started: start }) {
   return { title: `Task ${found.name || id}`, body: [
     findingsAbout((object) => object.kind === 'task' && object.id === id && object.framework_id === framework),
     tools(state(found.state, health(last)), h('span', { class: 'message' }, last?.message), isActive(found) && button('Kill task', () => killTask(found))),
-    section('Output', found.state === 'TASK_STAGING' ? note('The task has not started yet.') : part(() => output(agent, sandbox()))),
+    section('Output', found.state === 'TASK_STAGING' ? [note('The task has not started yet.'), attempt(() => output(agent, sandbox(), false)).made]
+      : part(() => output(agent, sandbox(), true))),
     cards(section('Task', about(found)),
       section('Where', facts([['Service', link(['frameworks', framework, 'services', serviceOf(found)], serviceOf(found))],
         ['Framework', frameworkLink(framework)], ['Agent', agentLink(agent)],
