@@ -56,6 +56,24 @@ def test_ctrl_c_kills_the_task_and_prints_its_last_output(mesos, tmp_path):
     assert not Path("/proc", (tmp_path / "pid").read_text().strip()).exists()
 
 
+def test_a_health_command_sees_unpublished_variables_and_a_teardown_is_not_the_commands_failure(mesos, cluster):
+    check = 'test "${#SECRET}" = 9 -a -n "$PORT"'
+    with mesos.running("run --name checked --port -e SECRET=swordfish --health-cmd", check, "--", "sleep", "600") as (process, wait):
+        wait("is healthy")
+        assert "swordfish" not in http.get(cluster.master.address, "/state").text
+        mesos("framework teardown run:checked --yes")
+        assert process.wait(60) == 125
+
+
+def test_a_gap_in_the_output_is_a_failure(mesos, tmp_path):
+    script = f"echo first; until test -e {tmp_path}/go; do sleep 0.1; done; echo second >stdout"
+    with mesos.running("run -- sh -c", script) as (process, wait):
+        wait("first")
+        (tmp_path / "go").touch()
+        assert process.wait(60) == 125
+        wait("output is incomplete")
+
+
 def test_a_closed_pipe_kills_the_task(mesos):
     line = "mesos run -- sh -c 'while echo $$; do sleep 0.2; done' | head -n 1"
     done = subprocess.run(["bash", "-o", "pipefail", "-c", line], env=mesos.environment, capture_output=True, text=True, timeout=120)
@@ -97,13 +115,18 @@ def test_a_slow_pull_is_reported_and_the_images_own_command_runs(tmp_path):
             wait("default\n")
             assert process.wait(60) == 0
         assert run(mesos, "--image", "slow", "--", "-c", "echo own") == (0, b"own\n", "")
+        with mesos.running("run --image slow --verbose -e A=b --health-cmd", 'test "$A" = b', "--", "-c", "sleep 600") as (process, wait):
+            wait("is healthy")
+            process.terminate()
+            assert process.wait(60) == 143
 
 
 @pytest.mark.ours_only("no daemon is involved")
 @pytest.mark.parametrize("words, named", [
-    ("", "COMMAND"), ("--replicas 3 true", "--name"), ("--name a/b true", "--name"), ("--name a --replicas 0 true", "--replicas"),
-    ("--mem 1x true", "2GB"), ("--cpus nan true", "--cpus"), ("--env UNSET_HERE true", "NAME=VALUE"), ("--port 80:80 true", "$PORT"),
-    ("--health-tcp true", "--port"), ("--health-retries 1 true", "--health-cmd"), ("-o json true", "--output"), ("--imgae x true", "--image"),
+    ("", "COMMAND"), ("--replicas 3 -- true", "--name"), ("--name a/b -- true", "--name"), ("--name a --replicas 0 -- true", "--replicas"),
+    ("--mem 1x -- true", "2GB"), ("--cpus nan -- true", "--cpus"), ("--env UNSET_HERE -- true", "NAME=VALUE"), ("--port 80:80 -- true", "$PORT"),
+    ("--health-tcp -- true", "--port"), ("--health-retries 1 -- true", "--health-cmd"), ("-o json -- true", "--output"), ("--imgae x -- true", "--image"),
+    ("nginx --image nginx", "[--image IMAGE] -- COMMAND"), ("busybox -- ls", "-- COMMAND"), ("--port -e PORT=80 -- true", "--port NUMBER"),
 ])
 def test_bad_options_are_refused_by_name(tmp_path, words, named):
     assert named in Mesos(tmp_path, f"127.0.0.1:{free_port()}")(f"run {words}", status=1)
@@ -114,11 +137,11 @@ def test_the_credential_is_the_frameworks(target, start_cluster, tmp_path):
     flags = {"credentials": tmp_path / "credentials", "authenticate_http_frameworks": "true", "http_framework_authenticators": "basic"}
     mesos = Mesos(tmp_path, start_cluster(target, flags).master.address)
     mesos.environment["MESOS_CLI_SECRET"] = "open"
-    assert "--principal" in mesos("run true", status=4)
-    assert mesos("run --principal ann echo hello") == "hello\n"
-    with mesos.running("run --principal ann --name web --replicas 1 sleep 600") as (_, wait):
+    assert "--principal" in mesos("run -- true", status=4)
+    assert mesos("run --principal ann -- echo hello") == "hello\n"
+    with mesos.running("run --principal ann --name web --replicas 1 -- sleep 600") as (_, wait):
         wait("1/1 running")
-    assert "--principal 'ann'" in mesos("run --principal bob --name web --replicas 1 sleep 600", status=1)
+    assert "--principal 'ann'" in mesos("run --principal bob --name web --replicas 1 -- sleep 600", status=1)
 
 
 def test_the_tls_options_apply_to_the_subscription(start, certificates, daemons, tmp_path):  # noqa: F811
@@ -128,7 +151,7 @@ def test_the_tls_options_apply_to_the_subscription(start, certificates, daemons,
     daemons(OurAgent(master.address, {"executor_environment_variables": json.dumps(variables)}, environment=variables)).start()
     mesos = Mesos(tmp_path, master.address)
     identity = f"--cert {certificates}/certificate --key {certificates}/key"
-    assert "TLS" in mesos(f"run {identity} --ca {certificates}/other --timeout 2s true", status=3)
+    assert "TLS" in mesos(f"run {identity} --ca {certificates}/other --timeout 2s -- true", status=3)
     assert http.get_json(master.address, "/tasks")["tasks"] == []
     for trust in (f"--ca {certificates}/ca", "--insecure"):
-        assert mesos(f"run {identity} {trust} echo hello") == "hello\n"
+        assert mesos(f"run {identity} {trust} -- echo hello") == "hello\n"

@@ -178,6 +178,22 @@ def test_a_failover_keeps_the_replicas_and_a_second_start_waits_for_their_agents
 
 
 @long
+def test_a_returning_process_leaves_the_service_to_its_successor(cluster_with):
+    service, (node,) = cluster_with(1)
+    earlier = service.start("--replicas 1")
+    service.settle(1)
+    earlier.send_signal(signal.SIGSTOP)
+    node.master.kill()
+    node.master.start()
+    eventually(service.tasks, 120, interval=0.2)
+    service.start()
+    before = service.settle()
+    earlier.send_signal(signal.SIGCONT)
+    assert earlier.wait(60) == 1
+    assert service.settle() == before
+
+
+@long
 def test_a_drain_moves_the_replicas(cluster_with):
     service, nodes = cluster_with(2)
     service.start()

@@ -7,14 +7,14 @@ use std::time::Duration;
 use libprocess::http::{StatusCode, percent_encode};
 use serde::{Deserialize, Serialize};
 
-use self::rotation::Cursor;
+pub use self::rotation::Cursor;
 use super::client::Server;
 use super::cluster::Cluster;
 use super::output::{note, print};
 use super::{Failure, Kind};
 
 /// How often a followed file is asked for more.
-const INTERVAL: Duration = Duration::from_millis(500);
+pub const INTERVAL: Duration = Duration::from_millis(500);
 /// The most that a daemon returns at once.
 const PIECE: u64 = 1 << 16;
 /// How long an agent may take to accept a connection before the master is asked instead.

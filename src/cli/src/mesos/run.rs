@@ -48,6 +48,8 @@ pub async fn run(arguments: &Arguments, options: &Options) -> Result<u8, Failure
             "'mesos run' does not support --output. For scripts, use 'mesos task list -o json'",
         ));
     }
+    let words: Vec<_> = std::env::args_os().collect();
+    arguments.validate(&words).map_err(Failure::new)?;
     let template = Template::new(arguments);
     let cluster = wait_for_master(options).await?;
     match arguments.replicas {

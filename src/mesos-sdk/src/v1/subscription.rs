@@ -46,6 +46,14 @@ impl Events {
         }
         self.receiver.recv().await.transpose()
     }
+
+    /// Starts no new subscription until `work` is done. Calls wait too, so `work` must make none.
+    ///
+    /// After [`Event::Disconnected`], a scheduler can use this to check that no other process has taken over its framework.
+    pub async fn pause_during<T>(&self, work: impl Future<Output = T>) -> T {
+        let _state = self.shared.state.lock().await;
+        work.await
+    }
 }
 
 /// Starts to subscribe, on the caller's Tokio runtime; it does not wait for a master.

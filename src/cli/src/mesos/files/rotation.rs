@@ -16,6 +16,8 @@ pub struct Cursor {
     offset: u64,
     /// The bytes before `offset`. If there are none, this is the start of the oldest generation.
     seen: Vec<u8>,
+    /// Whether bytes may have been deleted before they were read.
+    pub has_gap: bool,
 }
 
 /// Only the current file has to be readable.
@@ -48,6 +50,16 @@ impl Remote {
 }
 
 impl Cursor {
+    /// The start of the oldest generation.
+    pub async fn oldest(log: &Remote) -> Result<Self, Failure> {
+        log.size().await?;
+        let mut cursor = Self::default();
+        while optional(log.generation(cursor.generation + 1).size().await)?.is_some() {
+            cursor.generation += 1;
+        }
+        Ok(cursor)
+    }
+
     /// The start of a generation is expressed as the end of the one before it, which can be recognized.
     pub async fn at(log: &Remote, mut generation: usize, mut offset: u64) -> Result<Self, Failure> {
         while offset == 0 {
@@ -73,6 +85,7 @@ impl Cursor {
             generation,
             offset,
             seen,
+            has_gap: false,
         })
     }
 
@@ -151,6 +164,7 @@ impl Cursor {
             "Warning: lines may be missing. No uncompressed copy was kept when the file was truncated or rotated",
         );
         *self = Self::at(log, 0, 0).await?;
+        self.has_gap = true;
         Ok(())
     }
 
@@ -175,6 +189,7 @@ impl Cursor {
                     .is_some_and(|(again, _)| again == generation);
             if is_next && self.rest(log, self.generation).await? == Some(Vec::new()) {
                 *self = Self {
+                    has_gap: self.has_gap,
                     generation,
                     ..Self::default()
                 };

@@ -1,5 +1,6 @@
 //! The options of `mesos run`.
 
+use std::ffi::OsString;
 use std::time::Duration;
 
 use clap::{ArgGroup, value_parser};
@@ -24,6 +25,7 @@ const HEALTH: &str = "Health check";
 
 #[derive(Clone, clap::Args)]
 #[group(skip)]
+#[command(override_usage = "mesos run [OPTIONS] -- [COMMAND]...")]
 #[command(group(ArgGroup::new("health")))]
 pub struct Arguments {
     /// Program and arguments, without a shell [default: the image's]
@@ -80,6 +82,30 @@ pub struct Arguments {
     /// Kill a task after this many failed checks in a row
     #[arg(long, value_name = "COUNT", default_value = "3", requires = "health", help_heading = HEALTH, value_parser = value_parser!(u32).range(1..))]
     pub health_retries: u32,
+}
+
+impl Arguments {
+    /// Refuses what would be misread. `words` is the whole command line.
+    pub fn validate(&self, words: &[OsString]) -> Result<(), &'static str> {
+        // Otherwise `mesos run nginx --image nginx` would run the agent's own nginx.
+        let before_command = words.iter().rev().nth(self.command.len());
+        if !self.command.is_empty() && before_command.is_none_or(|word| word != "--") {
+            return Err(
+                "Put the options first, and -- before the command: mesos run [--image IMAGE] -- COMMAND",
+            );
+        }
+        if self.port.is_some()
+            && self
+                .env
+                .iter()
+                .any(|(name, _)| name == "PORT" || name == "PORT0")
+        {
+            return Err(
+                "--port sets PORT and PORT0, so --env cannot. For a fixed port, use --port NUMBER",
+            );
+        }
+        Ok(())
+    }
 }
 
 fn nonempty(text: &str) -> Result<String, &'static str> {

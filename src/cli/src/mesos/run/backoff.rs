@@ -14,7 +14,8 @@ const AVOID_FOR: Duration = Duration::from_secs(600);
 #[derive(Default)]
 pub struct Backoff {
     delay: Duration,
-    until: Duration,
+    /// The end of the latest delay.
+    pub until: Duration,
     agents: BTreeMap<String, Failures>,
 }
 
@@ -25,20 +26,21 @@ struct Failures {
 }
 
 impl Backoff {
-    pub fn record_failure(&mut self, now: Duration, agent: &str) {
+    pub fn blame_agent(&mut self, now: Duration, agent: &str) {
         self.agents.retain(|_, failures| now < failures.expires);
         let failures = self.agents.entry(agent.to_owned()).or_default();
         failures.count += 1;
         failures.expires = now + AVOID_FOR;
-        // Replicas that fail together count once.
-        if now < self.until {
-            return;
-        }
+    }
+
+    /// Starts the next delay, and returns it.
+    pub fn record_failure(&mut self, now: Duration) -> Duration {
         if now >= self.until + RESET_AFTER {
             self.delay = Duration::ZERO;
         }
         self.delay = (self.delay * 2).clamp(FIRST_DELAY, MAX_DELAY);
         self.until = now + self.delay;
+        self.delay
     }
 
     /// The time until the next launch is allowed.

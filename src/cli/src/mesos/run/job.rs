@@ -23,6 +23,7 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
 const KILL_TIMEOUT: Duration = Duration::from_secs(30);
 /// As in `docker run`: the failure is not the command's own.
 const NO_STATUS: u8 = 125;
+const OUT_OF_MEMORY: u8 = 137;
 const BROKEN_PIPE: u8 = 141;
 
 struct Job<'a> {
@@ -30,6 +31,7 @@ struct Job<'a> {
     session: Session,
     streams: Streams,
     has_started: bool,
+    is_framework_removed: bool,
     is_output_incomplete: bool,
     status: Option<Box<TaskStatus>>,
 }
@@ -40,6 +42,9 @@ pub async fn run(
     template: Template,
 ) -> Result<u8, Failure> {
     let mut signals = Signals::new()?;
+    if std::fs::metadata("/dev/stdin").is_ok_and(|input| input.is_file() && input.len() > 0) {
+        note("Warning: the task does not receive standard input");
+    }
     // No service can have this name.
     let name = format!("run:{}", template.name);
     let framework = framework_info(&cluster, arguments, name, FAILOVER_TIMEOUT)?;
@@ -48,6 +53,7 @@ pub async fn run(
         session: Session::start(cluster, framework, Goal::Once, template, Vec::new()).await?,
         streams: Streams::new(arguments.verbose),
         has_started: false,
+        is_framework_removed: false,
         is_output_incomplete: false,
         status: None,
     };
@@ -61,14 +67,18 @@ pub async fn run(
             Err(failure) => Err(failure),
         },
         status = signals.receive() => {
-            if job.has_started && !job.session.scheduler.is_finished() {
-                note("Killing the task. Press Ctrl-C again to stop waiting");
+            if !job.has_ended() {
+                if job.has_started {
+                    note("Killing the task. Press Ctrl-C again to stop waiting");
+                }
+                job.kill(&mut signals).await;
             }
-            job.kill(&mut signals).await;
             Ok(status)
         }
     };
-    if !job.session.teardown().await && result.is_ok() && !job.session.scheduler.is_finished() {
+    let may_still_run =
+        job.status.is_none() && (job.has_started || job.session.scheduler.live().count() > 0);
+    if !job.is_framework_removed && !job.session.teardown().await && may_still_run {
         note(&format!(
             "Warning: the master does not respond, so the task may still run. To end it: mesos framework teardown {}",
             job.session.framework_id
@@ -78,20 +88,24 @@ pub async fn run(
 }
 
 impl Job<'_> {
+    fn has_ended(&self) -> bool {
+        self.is_framework_removed || self.session.scheduler.is_finished()
+    }
+
     /// Returns when the task has ended and its output is printed.
     async fn follow(&mut self) -> Result<(), Failure> {
         loop {
             while let Some(report) = self.session.execute().await? {
                 self.show(report);
             }
-            if self.session.scheduler.is_finished() {
+            if self.has_ended() {
                 break;
             }
             tokio::select! {
-                input = self.session.receive() => {
-                    let removed = || Failure::new("The framework was removed, which killed the task");
-                    self.session.decide(input?.ok_or_else(removed)?);
-                }
+                input = self.session.receive() => match input? {
+                    Some(input) => self.session.decide(input),
+                    None => self.is_framework_removed = true,
+                },
                 Some(failure) = self.streams.next_failure() => self.output_failed(failure)?,
             }
         }
@@ -151,6 +165,10 @@ impl Job<'_> {
 
     /// Also explains every end other than the command's own exit.
     fn exit_status(&self) -> u8 {
+        if self.is_framework_removed {
+            note("Error: the framework was removed, which killed the task");
+            return NO_STATUS;
+        }
         let Some(status) = &self.status else {
             note("Error: the task's agent did not return, so its result is unknown");
             return NO_STATUS;
@@ -179,6 +197,10 @@ impl Job<'_> {
             note(
                 "The command runs without a shell. For a script, use: mesos run -- sh -c 'SCRIPT'",
             );
+        }
+        if status.reason() == Reason::ContainerLimitationMemory {
+            note("To give the task more memory, use --mem");
+            return OUT_OF_MEMORY;
         }
         code.unwrap_or(NO_STATUS)
     }

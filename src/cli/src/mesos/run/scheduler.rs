@@ -150,6 +150,7 @@ impl Scheduler {
                 // Time without a master does not count against an agent.
                 for task in self.tasks.values_mut() {
                     task.unconfirmed_since = None;
+                    task.unreachable_since = task.unreachable_since.and(Some(self.now));
                 }
             }
             Event::Disconnected(_) => {
@@ -244,7 +245,7 @@ impl Scheduler {
         }
     }
 
-    fn live(&self) -> impl Iterator<Item = &Task> {
+    pub fn live(&self) -> impl Iterator<Item = &Task> {
         self.tasks
             .values()
             .filter(|task| task.phase != Phase::Stopping)

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use tokio::time::sleep;
 
 use super::scheduler::{Goal, Input, Report, Task};
-use super::session::{Session, framework_info};
+use super::session::{Session, TAKEN_OVER, framework_info};
 use super::signals::Signals;
 use super::takeover::{self, Listed, Refusal};
 use super::template::Template;
@@ -29,6 +29,8 @@ struct Service<'a> {
     arguments: &'a Arguments,
     template: Template,
     replicas: usize,
+    /// Unknown until the session has started.
+    live_replicas: Option<usize>,
 }
 
 enum End {
@@ -50,6 +52,7 @@ pub async fn run(
         arguments,
         template,
         replicas,
+        live_replicas: None,
     };
     loop {
         tokio::select! {
@@ -60,9 +63,13 @@ pub async fn run(
                 }
             }
             _ = signals.receive() => {
-                note(&format!("Stopped. The replicas of {name} keep running, but are no longer replaced."));
-                note("  To take them over, run the same command again.");
-                note(&format!("  To end them: mesos framework teardown {name}"));
+                if service.live_replicas == Some(0) {
+                    note(&format!("Stopped. Service {name} has no replica, but keeps its name and options."));
+                } else {
+                    note(&format!("Stopped. The replicas of {name} keep running, but are no longer replaced."));
+                }
+                note("  To continue, run the same command again.");
+                note(&format!("  To end the service: mesos framework teardown {name}"));
                 return Ok(0);
             }
         }
@@ -78,7 +85,10 @@ impl Service<'_> {
             name.clone(),
             FAILOVER_TIMEOUT,
         )?;
-        framework.labels = Some(takeover::labels(self.arguments));
+        let process = uuid::Uuid::new_v4().to_string();
+        let mut labels = takeover::labels(self.arguments);
+        labels.labels.push(takeover::process_label(&process));
+        framework.labels = Some(labels);
         let inherited = self.take_over(&mut framework).await?;
         let mut owns_name = framework.id.is_some();
         if owns_name {
@@ -111,7 +121,15 @@ impl Service<'_> {
                     return claim.map(|_| End::NameLost);
                 }
             }
+            // Subscribing again would take the framework from a process that was started meanwhile.
+            if matches!(input, Input::Event(Event::Disconnected(_)))
+                && let Ok((_, namesakes)) = session.events.pause_during(self.read_cluster()).await
+                && takeover::has_successor(&namesakes, &session.framework_id, &process)
+            {
+                return Err(Failure::new(TAKEN_OVER));
+            }
             session.decide(input);
+            self.live_replicas = Some(session.scheduler.live().count());
             while let Some(report) = session.execute().await? {
                 self.show(report, session.scheduler.healthy_count());
             }

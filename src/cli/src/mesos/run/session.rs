@@ -8,7 +8,7 @@ use mesos_sdk::v1::types::scheduler::{Call, call};
 use mesos_sdk::v1::types::{AgentId, Credential, Filters, FrameworkInfo, TaskId};
 use mesos_sdk::v1::{self, Client, Connecting, Error, Event, Events, Socket, TlsTransport};
 use nix::unistd::{User, geteuid};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::progress::{Progress, QUIET_PERIOD};
 use super::scheduler::{Effect, Goal, Input, Report, Scheduler, Task};
@@ -19,6 +19,7 @@ use crate::mesos::cluster::Cluster;
 use crate::mesos::output::note;
 use crate::mesos::{Failure, Kind};
 
+pub const TAKEN_OVER: &str = "Another process has taken over the framework";
 const TICK: Duration = Duration::from_millis(250);
 const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 const INVERSE_OFFER_REFUSAL_SECONDS: f64 = 3600.0;
@@ -76,7 +77,7 @@ pub struct Session {
     /// Empty until the first subscription.
     pub framework_id: String,
     client: Client,
-    events: Events,
+    pub events: Events,
     progress: Progress,
     pending: VecDeque<Effect>,
     started: Instant,
@@ -234,10 +235,17 @@ impl Session {
 
     /// Removes the framework and kills its tasks. Returns whether the master accepted that.
     pub async fn teardown(&self) -> bool {
-        matches!(
-            timeout(TEARDOWN_TIMEOUT, self.client.teardown()).await,
-            Ok(Ok(()))
-        )
+        let attempts = async {
+            loop {
+                match self.client.teardown().await {
+                    Err(Error::Disconnected(_)) if !self.framework_id.is_empty() => {
+                        sleep(TICK).await
+                    }
+                    result => return result.is_ok(),
+                }
+            }
+        };
+        timeout(TEARDOWN_TIMEOUT, attempts).await.unwrap_or(false)
     }
 }
 
@@ -259,7 +267,7 @@ fn failure(error: Error) -> Failure {
         Error::Refused { status: 401, .. } => Kind::Denied.because("The master requires a valid credential from frameworks: use --principal and --secret-file"),
         Error::Refused { status: 403, message } => Kind::Denied.because(format!("The master refused the framework: {message}")),
         Error::Ended(message) if message.starts_with("Not authorized") => Kind::Denied.because(message).and("Check --role, --principal and the ACL register_frameworks"),
-        Error::Ended(message) if message == "Framework failed over" => Failure::new("Another process has taken over the framework"),
+        Error::Ended(message) if message == "Framework failed over" => Failure::new(TAKEN_OVER),
         error => Failure::new(error.to_string()),
     }
 }

@@ -2,11 +2,11 @@
 //!
 //! Each has a thread, so that a slow reader such as a pager delays neither acknowledgements nor Ctrl-C.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::io::Write as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
@@ -15,11 +15,13 @@ use super::scheduler::Task;
 use super::session::Session;
 use crate::mesos::cluster::Cluster;
 use crate::mesos::executor_log::Filter;
-use crate::mesos::files::{Extent, Route};
+use crate::mesos::files::{Cursor, INTERVAL, Route};
 use crate::mesos::output::{note, print};
 use crate::mesos::{Failure, Kind, asynchronously, model, sandbox};
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// How long reads are retried after the task has ended.
+const LAST_READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub struct Streams {
     shows_executor_log: bool,
@@ -107,42 +109,24 @@ impl Source {
         write: &dyn Fn(&[u8]) -> Result<(), Failure>,
         idle: &dyn Fn(),
     ) -> Result<(), Failure> {
-        let has_written = Cell::new(false);
+        let mut cursor = None;
+        let mut deadline = None;
         let mut has_reported = false;
         loop {
-            let is_last_attempt = self.has_ended.load(Ordering::SeqCst);
+            if self.has_ended.load(Ordering::SeqCst) {
+                deadline.get_or_insert(Instant::now() + LAST_READ_TIMEOUT);
+            }
             refresh_leader(&mut self.cluster).await;
-            let has_ended = async || {
-                idle();
-                self.has_ended.load(Ordering::SeqCst)
-            };
-            let mut sink = |bytes: &[u8]| {
-                has_written.set(true);
-                write(bytes)
-            };
-            // Unlike a download, a tail includes lines that have already been rotated.
-            let attempt = async {
-                let remote =
-                    sandbox::open(&self.cluster, &self.task, file, Route::default()).await?;
-                remote
-                    .copy(
-                        Extent {
-                            follow: true,
-                            tail: Some(usize::MAX),
-                        },
-                        has_ended,
-                        &mut sink,
-                    )
-                    .await
-            };
-            let Err(failure) = attempt.await else {
+            let Err(failure) = self.follow(file, &mut cursor, write, idle).await else {
                 return Ok(());
             };
-            // Once it has begun, `Remote::copy` retries by itself. Starting again would repeat the output.
-            if is_last_attempt
-                || has_written.get()
-                || !matches!(failure.kind, Kind::Unreachable | Kind::NotFound)
-            {
+            let may_recover = match failure.kind {
+                Kind::Unreachable => true,
+                // A restarting agent serves no files, but a task that never started may have none.
+                Kind::NotFound => cursor.is_some() || deadline.is_none(),
+                _ => false,
+            };
+            if !may_recover || deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 return Err(failure);
             }
             if failure.kind == Kind::Unreachable && !std::mem::replace(&mut has_reported, true) {
@@ -150,6 +134,32 @@ impl Source {
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
+    }
+
+    /// Copies from `cursor` until the task has ended or a read fails.
+    async fn follow(
+        &self,
+        file: &str,
+        cursor: &mut Option<Cursor>,
+        mut write: &dyn Fn(&[u8]) -> Result<(), Failure>,
+        idle: &dyn Fn(),
+    ) -> Result<(), Failure> {
+        let remote = sandbox::open(&self.cluster, &self.task, file, Route::default()).await?;
+        let cursor = match cursor {
+            Some(cursor) => cursor,
+            None => cursor.insert(Cursor::oldest(&remote).await?),
+        };
+        while !self.has_ended.load(Ordering::SeqCst) {
+            cursor.catch_up(&remote, &mut write).await?;
+            tokio::time::sleep(INTERVAL).await;
+            idle();
+        }
+        cursor.catch_up(&remote, &mut write).await?;
+        // `echo text >/dev/stderr` truncates that file, which must not fail a script.
+        if cursor.has_gap && file == "stdout" {
+            return Err(Failure::new("Its stdout was truncated or rotated"));
+        }
+        Ok(())
     }
 }
 

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mesos_sdk::v1::types::{FrameworkInfo, Label, Labels};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -14,6 +15,8 @@ use super::Arguments;
 use crate::mesos::model::Task;
 
 const LABEL_PREFIX: &str = "mesos.run.";
+/// Tells a process's own stale connection from that of its successor.
+const PROCESS_LABEL: &str = "mesos.run-process";
 
 /// An entry of `/frameworks`.
 #[derive(Default, Deserialize)]
@@ -23,6 +26,7 @@ pub struct Listed {
     pub name: String,
     pub user: String,
     pub tasks: Vec<Task>,
+    unreachable_tasks: Vec<IgnoredAny>,
     principal: String,
     roles: Vec<String>,
     hostname: String,
@@ -110,9 +114,21 @@ pub fn choose(
     user: Option<&str>,
 ) -> Result<Option<Listed>, Refusal> {
     // A first SUBSCRIBE whose response was lost leaves an empty framework behind.
-    let is_in_use = |framework: &Listed| framework.connected || !framework.tasks.is_empty();
+    let is_in_use = |framework: &Listed| {
+        framework.connected
+            || !framework.tasks.is_empty()
+            || !framework.unreachable_tasks.is_empty()
+    };
+    let is_same_service = |framework: &Listed| {
+        framework.principal == wanted.principal()
+            && framework.roles == wanted.roles
+            && changed_options(framework, wanted).is_empty()
+    };
     if namesakes.iter().any(is_in_use) {
         namesakes.retain(is_in_use);
+    } else if namesakes.iter().all(is_same_service) {
+        namesakes.sort_by(|left, right| right.id.cmp(&left.id));
+        namesakes.truncate(1);
     }
     if namesakes.len() > 1 {
         let ids: Vec<_> = namesakes
@@ -187,9 +203,48 @@ pub fn has_rival(namesakes: &[Listed], own_id: &str) -> bool {
     others.any(|other| !other.tasks.is_empty() || other.connected && is_earlier(&other.id))
 }
 
+pub fn process_label(process: &str) -> Label {
+    Label {
+        key: PROCESS_LABEL.to_owned(),
+        value: Some(process.to_owned()),
+    }
+}
+
+/// Whether another process is connected as this framework.
+pub fn has_successor(namesakes: &[Listed], own_id: &str, process: &str) -> bool {
+    namesakes
+        .iter()
+        .filter(|framework| framework.id == own_id && framework.connected)
+        .flat_map(|framework| &framework.labels)
+        .any(|label| label.key == PROCESS_LABEL && label.value != process)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_empty_leftover_framework_does_not_prevent_a_start() {
+        let key = "mesos.run.command";
+        let label = Label {
+            key: key.to_owned(),
+            value: None,
+        };
+        let wanted = FrameworkInfo {
+            labels: Some(Labels {
+                labels: vec![label],
+            }),
+            ..FrameworkInfo::default()
+        };
+        for (unreachable, expected) in [(json!([]), "2"), (json!([{}]), "1")] {
+            let listed = json!([
+                {"id": "1", "labels": [{"key": key}], "unreachable_tasks": unreachable},
+                {"id": "2", "labels": [{"key": key}]},
+            ]);
+            let found = choose(serde_json::from_value(listed).unwrap(), &wanted, None);
+            assert_eq!(found.unwrap().unwrap().id, expected);
+        }
+    }
 
     #[test]
     fn the_labels_are_those_that_running_services_have() {

@@ -137,9 +137,9 @@ impl Template {
         };
         if options.health_cmd.is_some() {
             check.set_type(health_check::Type::Command);
+            // The check inherits the task's variables. The master would publish any that were listed here.
             check.command = Some(CommandInfo {
                 value: options.health_cmd.clone(),
-                environment: Some(self.environment(port)),
                 ..CommandInfo::default()
             });
         } else if options.health_http.is_some() {

@@ -105,15 +105,23 @@ impl Scheduler {
             _ => false,
         };
         self.report(Report::Ended(task.clone(), Some(Box::new(status.clone()))));
-        if has_failed && !task.is_surplus {
-            let backoff = &mut self.placement.backoff;
-            let was_waiting = !backoff.remaining(self.now).is_zero();
-            backoff.record_failure(self.now, &task.agent);
-            let delay = backoff.remaining(self.now);
-            if !was_waiting {
-                self.report(Report::Backoff(delay));
+        // Replicas that fail together count once.
+        if has_failed && !task.is_surplus && self.placement.backoff.remaining(self.now).is_zero() {
+            if self.is_agent_suspect(&task.agent) {
+                self.placement.backoff.blame_agent(self.now, &task.agent);
             }
+            let delay = self.placement.backoff.record_failure(self.now);
+            self.report(Report::Backoff(delay));
         }
+    }
+
+    /// A service that fails everywhere must stay spread. So a replica elsewhere must have outlasted the previous failure.
+    fn is_agent_suspect(&self, agent: &str) -> bool {
+        let last_retry = self.placement.backoff.until;
+        self.goal == Goal::Replicas(1)
+            || self.live().any(|other| {
+                other.agent != agent && self.is_healthy(other) && other.changed_at < last_retry
+            })
     }
 
     fn single_task_is_gone(&mut self, status: &TaskStatus) {
@@ -133,7 +141,10 @@ impl Scheduler {
             }
             // The agent will repeat its own update, which has the exit status.
             TaskState::TaskFinished | TaskState::TaskFailed | TaskState::TaskKilled
-                if has_reason(Reason::Reconciliation) => {}
+                if has_reason(Reason::Reconciliation) =>
+            {
+                task.unreachable_since = None
+            }
             // The offer was rescinded while the launch was on its way.
             TaskState::TaskDropped if has_reason(Reason::InvalidOffers) => self.tasks.clear(),
             _ => {

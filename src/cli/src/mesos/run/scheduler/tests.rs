@@ -123,3 +123,23 @@ fn killed_replicas_are_replaced_in_place_without_backoff() {
         assert_eq!(world.placement(), [1, 1, 1]);
     }
 }
+
+#[test]
+fn a_service_that_fails_everywhere_stays_spread() {
+    let mut world = started(THREE, 2);
+    for _ in 0..6 {
+        world.fail_all_tasks();
+        world.run(45);
+        assert!(matches!(world.placement()[..], [1, 2] | [2, 1]));
+    }
+}
+
+#[test]
+fn time_without_a_master_does_not_count_against_an_unreachable_single_task() {
+    let mut world = started(Goal::Once, 1);
+    world.set_link(0, Link::Unreachable);
+    world.run(5);
+    world.lose_master_for(100);
+    world.heal();
+    assert_eq!(world.scheduler.healthy_count(), 1);
+}

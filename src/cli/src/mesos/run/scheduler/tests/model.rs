@@ -174,6 +174,17 @@ impl World {
         self.change_any_task(state, None);
     }
 
+    pub fn fail_all_tasks(&mut self) {
+        for process in self.processes.values_mut() {
+            process.change(TaskFailed, None);
+        }
+    }
+
+    pub fn lose_master_for(&mut self, seconds: u64) {
+        self.disconnect();
+        self.now += Duration::from_secs(seconds);
+    }
+
     fn change_any_task(&mut self, state: TaskState, healthy: Option<bool>) {
         let index = self.below(self.processes.len().max(1));
         if let Some(process) = self.processes.values_mut().nth(index) {
