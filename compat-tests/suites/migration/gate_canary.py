@@ -72,6 +72,12 @@ def test_an_empty_agent_that_is_never_offered_is_undecided(restarted):
     assert "the agent has room" in site.evidence("undecided")
 
 
+def test_an_agent_that_is_kept_for_guarantees_is_not_tested(restarted):
+    site = restarted(resources="cpus:1;mem:256")
+    site.operate("UPDATE_QUOTA", force=True, quota_configs=[{"role": "db", "guarantees": {"cpus": {"value": 1}}}])
+    assert site.verify(0, "--canary --canary-timeout=1s") == {} and "kept for guarantees" in site.evidence("not_tested")
+
+
 def test_an_agent_whose_offer_is_held_is_undecided_even_if_it_has_a_reservation(restarted):
     site = restarted(resources="cpus:1;mem:256;cpus(db):1")
     holder = V1Scheduler(site.master.address, name="holder").subscribe()

@@ -167,3 +167,12 @@ def test_an_agent_that_has_shrunk_or_begun_to_flap_is_undecided(start):
     site.snapshot()
     site.restart_agent()
     assert site.verify(0) == {} and "agents_flapping" in [one["id"] for one in site.report["other_findings"]]
+
+
+def test_one_restart_after_each_snapshot_is_not_flapping(start):
+    site = start()
+    for _ in range(3):
+        site.snapshot()
+        site.restart_agent()
+        assert site.verify(0) == {}
+    assert "agents_flapping" in [one["id"] for one in site.report["other_findings"]]

@@ -96,7 +96,7 @@ def test_a_replica_that_has_become_the_last_one_is_not_drained(start, agents):
     offers = other.offers()
     other.launch(offers, [command_task("slow", offers[0], "true")])
     other.update_to("slow", "TASK_RUNNING")
-    with mesos.running("agent drain a b --yes --wait-healthy") as (_, sees):
+    with mesos.running("agent drain a b --yes --wait-healthy --ignore other") as (_, sees):
         sees("is draining")
         web.scheduler.kill("web.1")
         eventually(lambda: web.healthy() == 1)

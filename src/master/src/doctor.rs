@@ -9,7 +9,6 @@ mod contact;
 mod countdowns;
 mod disks;
 mod evidence;
-mod exits;
 mod history;
 mod hosts;
 mod limits;

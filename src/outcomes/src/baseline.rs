@@ -71,6 +71,7 @@ impl Baseline {
 
     pub fn was_one_of_several_replicas(&self, task: &Task<'_>) -> bool {
         self.service(&task.framework_id, &task.service())
+            .or_else(|| self.service(&task.framework_id, &task.guessed_service()))
             .is_some_and(|recorded| {
                 recorded.healthy.len() > 1 && recorded.healthy.contains_key(&*task.id)
             })

@@ -19,7 +19,7 @@ mod stability;
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::groups::{Group, GroupKey};
-pub use self::groups::{Outage, is_named, outages};
+pub use self::groups::{Outage, is_named, outages, relied_on};
 use self::replacement::Expectation;
 use self::stability::Stability;
 use crate::index::Index;
@@ -27,6 +27,8 @@ use crate::{Condition, Observation, Task};
 
 /// A task that ended longer ago than this says nothing about its service.
 const MEMORY_SECONDS: f64 = 86_400.0;
+/// Crashes lengthen a probation up to this, or to half the time limit if that is longer.
+const LONGEST_PROBATION_SECONDS: f64 = 300.0;
 
 pub type AgentIds = BTreeSet<String>;
 
@@ -44,7 +46,7 @@ pub struct Settings {
     /// Services, and frameworks by name or ID.
     pub ignored: Vec<String>,
     pub min_healthy_seconds: f64,
-    /// For how long after the start of the run possible jobs may finish undisturbed.
+    /// The time limit. For this long after the start of the run, possible jobs may finish undisturbed.
     pub job_seconds: f64,
 }
 
@@ -84,6 +86,20 @@ struct Scene<'a> {
 impl Scene<'_> {
     fn is_leaving(&self, task: &Task<'_>) -> bool {
         self.reading.draining.contains(&*task.agent_id)
+    }
+
+    /// Whether it was one of several workers of a framework that has ended, such as a Spark application.
+    fn has_lost_its_purpose(&self, task: &Task<'_>) -> bool {
+        if !task.may_be_job() || !self.index.is_completed(&task.framework_id) {
+            return false;
+        }
+        let key = GroupKey {
+            name: task.service(),
+            framework_id: Some(task.framework_id.to_string()),
+        };
+        self.groups[&key].tasks.iter().any(|other| {
+            other.id != task.id && other.started < task.updated && other.updated > task.started
+        })
     }
 }
 
@@ -148,7 +164,7 @@ impl Guard {
         let groups = groups::of(&index, &self.settings.ignored);
         self.stability.observe(&index, reading.elapsed);
         for (key, group) in &groups {
-            if group.is_replicated {
+            if group.is_replicated && group.keeps_its_name {
                 self.replicated.insert(key.clone());
             }
         }
@@ -171,8 +187,9 @@ impl Guard {
             .tasks
             .iter()
             .filter(|task| task.condition() == Condition::Crashed && task.started > start);
+        let longest = LONGEST_PROBATION_SECONDS.max(self.settings.job_seconds / 2.0);
         crashed
-            .map(|task| 2.0 * task.duration())
+            .map(|task| longest.min(2.0 * task.duration()))
             .fold(self.settings.min_healthy_seconds, f64::max)
     }
 

@@ -26,6 +26,8 @@ const SERVICE_STREAK: usize = 5;
 
 pub(crate) fn assess(index: &Index<'_>, before: Option<&Baseline>) -> Vec<Check> {
     let mut checks = agents::assess(index, before);
+    let exits = crate::exits::find(index.now).into_iter();
+    checks.extend(exits.filter(|check| check.cause == Some(Cause::CrashLoop)));
     // A job that is merely long must not stop a change.
     if before.is_none() {
         checks.extend(stalls::assess(index));

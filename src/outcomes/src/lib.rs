@@ -6,7 +6,7 @@
 //! | [`Question`] | Module |
 //! |---|---|
 //! | Does each service have as many healthy replicas as before? | `replicas` |
-//! | Do launches succeed, on each agent and for each service? | `launches` |
+//! | Do launches succeed, on each agent and for each service? | `launches`, [`exits`] |
 //! | Is each scheduler subscribed, and is anything offered to it? | `schedulers` |
 //! | Can the masters lose one more and still write? | `quorum` |
 //! | What could not be seen? | `visibility` |
@@ -32,6 +32,7 @@
 mod baseline;
 mod check;
 pub mod drain;
+pub mod exits;
 mod index;
 mod launches;
 mod observation;

@@ -187,13 +187,33 @@ fn judge<'a>(index: &Index<'a>, subject: Subject, tasks: &[&'a Task<'a>]) -> Opt
 }
 
 pub(crate) fn compare<'a>(index: &Index<'a>, before: &'a Baseline) -> Vec<Check> {
+    // Release 0.5.0 recorded labeled tasks under their guessed names.
+    let mut relabeled = HashMap::<_, Vec<_>>::new();
+    for task in &index.now.tasks {
+        if task
+            .service_label
+            .as_ref()
+            .is_some_and(|label| *label != task.guessed_service())
+        {
+            relabeled
+                .entry((&*task.framework_id, task.guessed_service()))
+                .or_default()
+                .push(task);
+        }
+    }
     let mut checks = Vec::new();
     for (framework, services) in &before.services {
         for (name, recorded) in services.iter().filter(|(_, one)| !one.healthy.is_empty()) {
-            let tasks = index
-                .services
-                .get(&(framework.as_str(), name.clone()))
-                .map_or(&[][..], Vec::as_slice);
+            let key = (framework.as_str(), name.clone());
+            let mut tasks = index.services.get(&key).cloned().unwrap_or_default();
+            if let Some(labeled) = relabeled.get(&key)
+                && labeled
+                    .iter()
+                    .any(|task| recorded.healthy.contains_key(&*task.id))
+            {
+                tasks.extend(labeled);
+            }
+            let tasks = tasks.as_slice();
             let subject = index.subject(framework, name);
             checks.push(if index.is_completed(framework) {
                 Check::new(
@@ -219,6 +239,11 @@ pub(crate) fn compare<'a>(index: &Index<'a>, before: &'a Baseline) -> Vec<Check>
     checks
 }
 
+fn has_reregistered(index: &Index<'_>, task: &Task<'_>, since: f64) -> bool {
+    let agent = index.agents.get(&*task.agent_id);
+    agent.is_some_and(|agent| agent.registered > since)
+}
+
 /// A presumed job may be a service, one of whose replicas once exited with 0. If it has lost a task on a reregistered agent, it is
 /// compared as a service until another task finishes.
 fn is_job_in_doubt(
@@ -228,10 +253,9 @@ fn is_job_in_doubt(
     since: f64,
 ) -> bool {
     let is_lost = |task: &&Task<'_>| {
-        let agent = index.agents.get(&*task.agent_id);
         matches!(task.condition(), Condition::Crashed | Condition::Displaced)
             && recorded.healthy.contains_key(&*task.id)
-            && agent.is_some_and(|agent| agent.registered > since)
+            && has_reregistered(index, task, since)
     };
     let has_finished =
         |task: &&Task<'_>| task.condition() == Condition::Finished && task.updated > since;
@@ -252,12 +276,15 @@ fn compare_service<'a>(
         .chain(&live)
         .map(|task| (&*task.id, *task))
         .collect();
+    let is_released = |task: &Task<'_>| match task.condition() {
+        // A restart of its agent can make a replica exit with 0.
+        Condition::Finished => task.may_be_job() || !has_reregistered(index, task, since),
+        condition => condition == Condition::Stopped,
+    };
     let (mut expected, mut unseen) = (recorded.healthy.len(), 0);
     for id in recorded.healthy.keys() {
         match by_id.get(id.as_str()) {
-            Some(task) if matches!(task.condition(), Condition::Finished | Condition::Stopped) => {
-                expected -= 1
-            }
+            Some(task) if is_released(task) => expected -= 1,
             Some(task) if !index.is_cut_off(task) => {}
             _ => unseen += 1,
         }
@@ -285,7 +312,10 @@ fn compare_service<'a>(
         (Cause::Unhealthy, task, "fails its health check".to_owned())
     } else if let Some(task) = latest(Condition::Starting) {
         (Cause::Starting, task, "is not healthy yet".to_owned())
-    } else if let Some(task) = latest(Condition::Crashed).or(latest(Condition::Displaced)) {
+    } else if let Some(task) = latest(Condition::Crashed)
+        .or(latest(Condition::Displaced))
+        .or(latest(Condition::Finished).filter(|task| !task.may_be_job()))
+    {
         let cause = if recorded.healthy.contains_key(&*task.id) {
             Cause::NotRelaunched
         } else {

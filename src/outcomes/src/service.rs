@@ -65,17 +65,24 @@ fn names_the_service(name: &str, id: &str) -> bool {
         || id.starts_with(name) && words.windows(2).any(is_singularity)
 }
 
-/// Removes the generated words after the first `kept`, with the separators before them.
-fn without_generated_words(name: &str, kept: usize) -> String {
+/// Whether it contains a number of 3 to 5 digits, which is less likely to count replicas.
+pub(crate) fn has_port(name: &str) -> bool {
+    name.split(|letter: char| !letter.is_ascii_digit())
+        .any(|digits| (3..=5).contains(&digits.len()))
+}
+
+/// Removes generated words, with the separators before them. `keeps` gets each one's position among them, from 1.
+fn without_generated_words(name: &str, keeps: impl Fn(usize, &str) -> bool) -> String {
     let mut result = String::new();
     let mut rest = name;
     let mut generated = 0;
     while !rest.is_empty() {
         let from_word = rest.trim_start_matches(is_separator);
         let after = from_word.trim_start_matches(|letter| !is_separator(letter));
-        let is_generated = is_generated(&from_word[..from_word.len() - after.len()]);
+        let word = &from_word[..from_word.len() - after.len()];
+        let is_generated = is_generated(word);
         generated += usize::from(is_generated);
-        if !is_generated || generated <= kept {
+        if !is_generated || keeps(generated, word) {
             result.push_str(&rest[..rest.len() - after.len()]);
         }
         rest = after;
@@ -85,7 +92,7 @@ fn without_generated_words(name: &str, kept: usize) -> String {
 
 /// Without generated words, or else without the digits at its end.
 fn stem(name: &str) -> String {
-    let mut stem = without_generated_words(name, 0);
+    let mut stem = without_generated_words(name, |_, _| false);
     if stem == name {
         stem.truncate(name.trim_end_matches(|c: char| c.is_ascii_digit()).len());
     }
@@ -112,6 +119,7 @@ pub fn of(label: Option<&str>, name: &str, id: &str) -> String {
 }
 
 /// Each service that a task without the label may belong to: `redis-6379-0` gives `redis`, `redis-6379` and itself.
+/// `redis-0-6379` gives `redis-6379` too.
 pub(crate) fn possible_names(name: &str, id: &str) -> Vec<String> {
     let mut names = vec![of(None, name, id)];
     let whole = if name.is_empty() { id } else { name };
@@ -119,8 +127,11 @@ pub(crate) fn possible_names(name: &str, id: &str) -> Vec<String> {
     if names_the_service(&marked, &mark_uuids(id)) {
         return names;
     }
-    let partial = (1..=MOST_KEPT_WORDS).map(|kept| without_generated_words(&marked, kept));
-    for candidate in partial.chain([whole.to_owned()]) {
+    let partial = (1..=MOST_KEPT_WORDS)
+        .map(|kept| without_generated_words(&marked, |position, _| position <= kept));
+    let with_ports = without_generated_words(&marked, |_, word| is_number(word) && has_port(word));
+    let with_ports = has_port(&with_ports).then_some(with_ports);
+    for candidate in partial.chain(with_ports).chain([whole.to_owned()]) {
         if !candidate.contains(MARK) && !names.contains(&candidate) {
             names.push(candidate);
         }

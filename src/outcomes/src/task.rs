@@ -53,6 +53,10 @@ impl Task<'_> {
         crate::service::of(self.service_label.as_deref(), &self.name, &self.id)
     }
 
+    pub(crate) fn guessed_service(&self) -> String {
+        crate::service::of(None, &self.name, &self.id)
+    }
+
     pub fn condition(&self) -> Condition {
         use TaskState::*;
         match (self.state, self.healthy) {

@@ -310,3 +310,33 @@ fn a_presumed_job_that_lost_a_task_in_a_restart_must_finish_one_or_replace_it() 
         assert!(verdict(&before, &cluster) < Verdict::Unknown);
     }
 }
+
+#[test]
+fn a_service_that_exits_with_0_after_a_restart_fails() {
+    let mut cluster = with("web", 1, TaskRunning);
+    cluster.tasks[0].has_health_check = true;
+    cluster.tasks[0].healthy = Some(true);
+    cluster.time += 3600.0;
+    let before = Baseline::of(&cluster);
+    kill(&mut cluster, 0, None);
+    cluster.tasks[0].state = TaskFinished;
+    assert_eq!(verdict(&before, &cluster), Verdict::Passed);
+    cluster.agents[0].registered = cluster.time;
+    assert_eq!(verdict(&before, &cluster), Verdict::Failed);
+    for _ in 0..3 {
+        launch(&mut cluster, "web", 0, TaskFinished).has_health_check = true;
+    }
+    assert_eq!(causes(&cluster), [Cause::CrashLoop]);
+}
+
+#[test]
+fn a_baseline_without_labels_still_covers_a_labeled_service() {
+    let mut cluster = with("web", 2, TaskRunning);
+    let before = Baseline::of(&cluster);
+    for task in &mut cluster.tasks {
+        task.service_label = Some("storefront".into());
+    }
+    assert_eq!(verdict(&before, &cluster), Verdict::Passed);
+    cluster.tasks[0].healthy = Some(false);
+    assert_eq!(verdict(&before, &cluster), Verdict::Failed);
+}

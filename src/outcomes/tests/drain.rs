@@ -1,6 +1,9 @@
 //! Rolling drains of the agents `a`, `b` and `c`, above all when a guess is wrong. Replacements start on `z`.
 
-use outcomes::drain::{AgentIds, Guard, Reading, Settings, outages};
+#[path = "drain/endings.rs"]
+mod endings;
+
+use outcomes::drain::{AgentIds, Guard, Reading, Settings, outages, relied_on};
 use outcomes::{Agent, Framework, Task};
 use proto::mesos::TaskState::{self, TaskFailed, TaskFinished, TaskKilled, TaskRunning};
 use proto::mesos::task_status::Reason;
@@ -136,6 +139,9 @@ fn each_possible_grouping_keeps_a_replica() {
         "x/web@a y/web@a",
         "x/web-1@a y/web-2@a",
         "x/redis-6379@a y/redis-6379@a w/redis-6380@z",
+        "x/redis-6379@a y/redis-6379@a x/redis-6380@z y/redis-6380@z",
+        "x/db1@a y/db1@a x/db2@z y/db2@z",
+        "redis-0-6379@a redis-1-6379@a redis-0-6380@z redis-1-6380@z",
         "prod/web@a prod/web@a test/web@z",
     ] {
         Site::checked(tasks).refuses("a", "last healthy replica");
@@ -145,12 +151,22 @@ fn each_possible_grouping_keeps_a_replica() {
 
 #[test]
 fn counted_tasks_are_replaced_under_new_numbers() {
-    let mut site = Site::checked("x/task-0@a x/task-1@b y/task-0@a y/task-1@b");
-    site.drain("a");
-    site.launch("x/task-2@z");
-    site.launch("y/task-2@z");
-    assert!(site.is_restored_after(10.0));
-    site.drain("b");
+    for mut site in [
+        Site::unchecked("x/task-0@a x/task-1@b y/task-0@a y/task-1@b"),
+        Site::checked("x/task-0@a x/task-1@b y/task-0@b y/task-1@a"),
+    ] {
+        site.drain("a");
+        site.launch("x/task-2@z");
+        site.launch("y/task-2@z");
+        assert!(site.is_restored_after(10.0));
+        site.drain("b");
+    }
+}
+
+#[test]
+fn the_survivors_of_each_grouping_are_probed() {
+    let site = Site::checked("db1@a db1@z db2@b db2@c db2@d");
+    assert_eq!(relied_on(&site.reading.now, &ids("a")), ids("z"));
 }
 
 #[test]
@@ -256,6 +272,7 @@ fn a_presumed_job_that_does_not_finish_is_protected_as_a_service() {
 fn a_first_job_gets_time_to_finish() {
     let mut site = Site::unchecked("");
     site.launch("report@a");
+    site.is_restored_after(90.0);
     assert!(site.waits_for_jobs());
     site.update(0, TaskFinished);
     assert!(!site.waits_for_jobs());

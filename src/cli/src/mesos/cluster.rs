@@ -54,6 +54,18 @@ impl Cluster {
         }
     }
 
+    /// Like [`Cluster::recover`], and also pauses after an error such as HTTP 500. For reads within a time limit.
+    pub async fn outlast(&mut self, failure: Failure) -> Result<(), Failure> {
+        match self.recover(failure).await {
+            Err(failure) if failure.is_transient() => {
+                note(&failure.and("Trying again").to_string());
+                tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+                Ok(())
+            }
+            outcome => outcome,
+        }
+    }
+
     /// A reading call of the operator API.
     pub async fn ask(&self, call: Read<'_>) -> Result<Response, Failure> {
         self.master.call(call).await

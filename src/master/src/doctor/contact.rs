@@ -149,13 +149,16 @@ pub(super) fn flapping(report: &mut Report, scene: &Scene<'_>) {
         let stable = scene.since(last) > scene.ping_timeout * STABLE_PINGS;
         (count >= RETURNS && !stable && unresponsive(scene, link).is_none()).then(|| {
             let window = span(FLAP_WINDOW.as_secs_f64());
-            about(
+            let mut line = about(
                 link,
                 format!(
                     "lost contact and came back {count} times within {window}, last {} ago",
                     scene.ago(last)
                 ),
-            )
+            );
+            let first = link.returns[link.returns.len() - RETURNS];
+            line.flapping_since = Some(scene.time() - scene.since(first).as_secs_f64());
+            line
         })
     });
     report.add(

@@ -57,12 +57,16 @@ fn filling_disks(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
             Some(Directory { purpose, .. }) => format!(" on the file system of {purpose}"),
             None => String::new(),
         };
-        daemon.evidence(&format!(
+        let mut line = daemon.evidence(&format!(
             "{:.0} % of the space and {:.0} % of the inodes are used, {:.0} MB are free{place}",
             disk.used_percent,
             disk.inodes_percent,
             disk.free_bytes / 1_048_576.0
-        ))
+        ));
+        // The daemon's own directories are named by their flags. A volume may be full by design.
+        let is_own = directory.is_none_or(|directory| directory.purpose.starts_with("--"));
+        line.stops_work = Some(is_own && fullness(disk) >= CRITICAL_PERCENT);
+        line
     });
     report.add(
         "disk_filling",

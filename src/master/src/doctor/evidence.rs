@@ -110,7 +110,7 @@ impl Object {
     pub(super) fn with(self, text: String) -> Evidence {
         Evidence {
             object: Some(self),
-            text,
+            ..Evidence::from(text)
         }
     }
 }
@@ -139,10 +139,21 @@ pub(super) struct Evidence {
     pub(super) object: Option<Object>,
     #[serde(rename = "evidence")]
     pub(super) text: String,
+    /// For disks and certificates, where the finding's severity is that of its worst object.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) stops_work: Option<bool>,
+    /// The latest time since which an agent has returned often enough to be flapping.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) flapping_since: Option<f64>,
 }
 
 impl From<String> for Evidence {
     fn from(text: String) -> Self {
-        Self { object: None, text }
+        Self {
+            object: None,
+            text,
+            stops_work: None,
+            flapping_since: None,
+        }
     }
 }

@@ -326,7 +326,9 @@ fn certificates(report: &mut Report, daemons: &[Daemon<'_>], now: f64) {
         } else {
             format!("expired {} ago", span(-left))
         };
-        daemon.evidence(&format!("its certificate or CA {when}"))
+        let mut line = daemon.evidence(&format!("its certificate or CA {when}"));
+        line.stops_work = Some(*left <= 0.0);
+        line
     });
     let remedy =
         "Renew LIBPROCESS_SSL_CERT_FILE or LIBPROCESS_SSL_CA_FILE, then send the daemon SIGHUP.";

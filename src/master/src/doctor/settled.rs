@@ -12,7 +12,6 @@ use master_core::state::{Framework, Task};
 use master_core::{Instant, State};
 use outcomes::{Condition, Observation, Question, Verdict, WINDOW_SECONDS};
 
-use super::exits;
 use super::observation::{all_frameworks, observe};
 use super::scene::Scene;
 
@@ -95,7 +94,8 @@ fn is_in_order(observation: &Observation<'_>) -> bool {
         Question::Launches => check.verdict != Verdict::Failed,
         _ => true,
     };
-    outcomes::assess(observation).checks.iter().all(passes) && exits::find(observation).is_empty()
+    outcomes::assess(observation).checks.iter().all(passes)
+        && outcomes::exits::find(observation).is_empty()
 }
 
 #[cfg(test)]

@@ -5,7 +5,6 @@ use master_core::state::Framework;
 use outcomes::{Assessment, Cause, Check, Question, Subject, Verdict};
 
 use super::evidence::{Evidence, Object};
-use super::exits;
 use super::observation::observe;
 use super::report::Severity::Warning;
 use super::report::{Report, span};
@@ -26,11 +25,9 @@ pub(super) struct Work<'a> {
 impl<'a> Work<'a> {
     pub(super) fn assess(scene: &'a Scene<'a>) -> Self {
         let observation = observe(scene);
-        let mut assessment = outcomes::assess(&observation);
-        let (loops, unclear_exits): (Vec<_>, Vec<_>) = exits::find(&observation)
-            .into_iter()
-            .partition(|check| check.verdict == Verdict::Failed);
-        assessment.checks.extend(loops);
+        let assessment = outcomes::assess(&observation);
+        let mut unclear_exits = outcomes::exits::find(&observation);
+        unclear_exits.retain(|check| check.verdict == Verdict::Unknown);
         Self {
             scene,
             assessment,

@@ -9,6 +9,7 @@ const MARK = '\0' // stands for a UUID
 const WORD = /[-._ :/#]+([^-._ :/#]*)|^([^-._ :/#]+)/g
 const GENERATED = /^(?:\0|\d+|(?=\D*\d)[\da-f]{8,})$/i
 const TRIMMED = /[^-._ :/#](?:.*[^-._ :/#])?/s
+const PORT = /(?<!\d)\d{3,5}(?!\d)/
 const LAST_DIGITS = /(?<!\d)\d+$/
 
 // Marathon, Aurora and Singularity give all replicas one name, so a number in it is part of the service's name.
@@ -16,15 +17,15 @@ const namesTheService = (name, id) => /\.(?:instance-|marathon-)?\0/.test(id)
   || (/(?:^|-)\d+-\0$/.test(id) && name.split(/[./]/).length > 2)
   || (id.startsWith(name) && /(?:^|-)\d{13}-\d+(?:-|$)/.test(id))
 
-// Removes the generated words after the first `kept`, with the separators before them.
-function withoutGeneratedWords(name, kept) {
+// Removes generated words, with the separators before them. `keeps` gets each one's position among them, from 1.
+function withoutGeneratedWords(name, keeps) {
   let generated = 0
-  return name.replace(WORD, (all, word, first) => (GENERATED.test(word ?? first) && ++generated > kept ? '' : all))
+  return name.replace(WORD, (all, word, first) => (GENERATED.test(word ?? first) && !keeps(++generated, word ?? first) ? '' : all))
 }
 
 // Without generated words, or else without the digits at its end.
 function stem(name) {
-  const rest = withoutGeneratedWords(name, 0)
+  const rest = withoutGeneratedWords(name, () => false)
   return (rest === name ? name.replace(LAST_DIGITS, '') : rest).replaceAll(MARK, '').match(TRIMMED)?.[0]
 }
 
@@ -44,7 +45,9 @@ function possibleNames(task) {
   const whole = task.name || task.id
   const marked = whole.replace(UUID, MARK)
   if (labelOf(task) || namesTheService(marked, task.id.replace(UUID, MARK))) return [serviceOf(task)]
-  const partial = [1, 2, 3].map((kept) => withoutGeneratedWords(marked, kept)).filter((name) => !name.includes(MARK))
+  const partial = [1, 2, 3].map((kept) => withoutGeneratedWords(marked, (position) => position <= kept)).filter((name) => !name.includes(MARK))
+  const withPorts = withoutGeneratedWords(marked, (_, word) => /^\d{3,5}$/.test(word))
+  if (PORT.test(withPorts) && !withPorts.includes(MARK)) partial.push(withPorts)
   return new Set([serviceOf(task), ...partial, whole])
 }
 
@@ -65,7 +68,8 @@ function possibleServices(tasks) {
     for (const task of own) {
       for (const name of possibleNames(task)) {
         if (name !== listedName) add(framework, name, task)
-        if (name === listedName || hasOneName) add(null, name, task)
+        const resemblesService = PORT.test(name) || task.statuses.some((status) => typeof status.healthy === 'boolean')
+        if (name === listedName || hasOneName || resemblesService) add(null, name, task)
       }
     }
   }

@@ -36,7 +36,10 @@ pub const MOST_ROWS: usize = 20;
 
 async fn take(cluster: &Cluster) -> Result<Snapshot, Failure> {
     // Without them, `verify` regards each finding as new.
-    let diagnoses = diagnosis::read(&cluster.master).await.unwrap_or_default();
+    let diagnoses = diagnosis::read(&cluster.master)
+        .await
+        .unwrap_or_default()
+        .findings;
     let reading = observe::observe(cluster, None).await?;
     Ok(Snapshot {
         work: Some(Work::of(&reading.observed, &reading.state, &diagnoses)),

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::{AgentIds, MEMORY_SECONDS, task_key};
 use crate::index::Index;
-use crate::{Condition, Observation, Task, service};
+use crate::{Condition, Observation, Task, WINDOW_SECONDS, service};
+
+/// A service that remains on more agents than this is unlikely to have lost them all unnoticed.
+const FEW_AGENTS: usize = 3;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct GroupKey {
@@ -21,6 +24,8 @@ pub(super) struct Group<'a> {
     pub(super) is_listed: bool,
     /// It has several replicas, or has lost all but one. A group of all frameworks needs them in several frameworks.
     pub(super) is_replicated: bool,
+    /// Otherwise its tasks must not stop together, but their replacements may get other numbers.
+    pub(super) keeps_its_name: bool,
 }
 
 impl GroupKey {
@@ -52,12 +57,23 @@ impl<'a> Group<'a> {
 
     /// The longest run of a task that has finished like a job, if there is one.
     pub(super) fn longest_job_seconds(&self, now: f64) -> Option<f64> {
+        self.job_durations(now).into_iter().reduce(f64::max)
+    }
+
+    /// The median run, if several tasks have finished like jobs.
+    pub(super) fn usual_job_seconds(&self, now: f64) -> Option<f64> {
+        let mut durations = self.job_durations(now);
+        durations.sort_by(f64::total_cmp);
+        (durations.len() > 1).then(|| durations[durations.len() / 2])
+    }
+
+    fn job_durations(&self, now: f64) -> Vec<f64> {
         self.tasks
             .iter()
             .filter(|task| task.condition() == Condition::Finished && task.may_be_job())
             .filter(|task| now - task.updated < MEMORY_SECONDS)
             .map(|task| task.duration())
-            .reduce(f64::max)
+            .collect()
     }
 
     /// The live tasks, and those that were lost while one of them ran.
@@ -68,8 +84,18 @@ impl<'a> Group<'a> {
             .map(|task| task.started)
             .fold(f64::INFINITY, f64::min);
         let horizon = oldest_start.max(now - MEMORY_SECONDS);
+        // A new version that crashed beside an established task, and has been given up.
+        let was_failed_deployment = |task: &Task<'_>| {
+            task.condition() == Condition::Crashed
+                && task.started > oldest_start + WINDOW_SECONDS
+                && task.duration() < WINDOW_SECONDS
+                && task.updated < now - WINDOW_SECONDS
+        };
         let lost = self.tasks.iter().copied().filter(|task| {
-            !task.is_live() && task.condition() != Condition::Stopped && task.updated > horizon
+            !task.is_live()
+                && task.condition() != Condition::Stopped
+                && task.updated > horizon
+                && !was_failed_deployment(task)
         });
         self.live().chain(lost).collect()
     }
@@ -108,12 +134,17 @@ pub(super) fn of<'a>(index: &Index<'a>, ignored: &[String]) -> BTreeMap<GroupKey
                     name,
                     framework_id: None,
                 };
-                if is_listed || has_one_name {
-                    groups.entry(key.clone()).or_default().tasks.push(task);
+                let keeps_its_name = is_listed || has_one_name;
+                let resembles_service = task.has_health_check || service::has_port(&key.name);
+                if keeps_its_name || resembles_service && task.is_live() {
+                    let group = groups.entry(key.clone()).or_default();
+                    group.keeps_its_name |= keeps_its_name;
+                    group.tasks.push(task);
                 }
                 key.framework_id = Some(framework_id.to_string());
                 let group = groups.entry(key).or_default();
                 group.is_listed |= is_listed;
+                group.keeps_its_name = true;
                 group.tasks.push(task);
             }
         }
@@ -128,6 +159,26 @@ pub(super) fn of<'a>(index: &Index<'a>, ignored: &[String]) -> BTreeMap<GroupKey
         };
     }
     groups
+}
+
+/// The agents that would have the last few replicas of a possible service after a drain of `next`.
+pub fn relied_on(now: &Observation<'_>, next: &AgentIds) -> AgentIds {
+    let index = Index::new(now);
+    let mut found = AgentIds::new();
+    for group in of(&index, &[]).values() {
+        let (leaving, staying): (Vec<_>, Vec<_>) = group
+            .live()
+            .partition(|task| next.contains(&*task.agent_id));
+        let agents: AgentIds = staying
+            .into_iter()
+            .filter(|task| index.is_healthy(task))
+            .map(|task| task.agent_id.to_string())
+            .collect();
+        if !leaving.is_empty() && agents.len() <= FEW_AGENTS {
+            found.extend(agents);
+        }
+    }
+    found
 }
 
 /// A service that has all its replicas on agents that are drained together.

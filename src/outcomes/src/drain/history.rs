@@ -31,6 +31,7 @@ impl Guard {
             scene.is_leaving(task)
                 && task.ran()
                 && (task.is_live() || was_stopped && task.updated >= launches[&*task.agent_id])
+                && !scene.has_lost_its_purpose(task)
         };
         let is_selected = |task: &Task<'_>| self.settings.selected.contains(&*task.agent_id);
         let mut obstacles = Vec::new();

@@ -4,10 +4,8 @@ use super::groups::{Group, GroupKey};
 use super::{AgentIds, Guard, Scene};
 use crate::{Condition, Task, WINDOW_SECONDS};
 
-/// Up to this age, a task may be a short job although none like it has finished.
-const FIRST_JOB_SECONDS: f64 = 30.0;
-/// A presumed job may run for twice as long as the longest before it, and at least for this long.
-const SHORTEST_JOB_SECONDS: f64 = 60.0;
+/// A possible job may run for twice as long as the longest before it, and at least for this long.
+const SHORT_JOB_SECONDS: f64 = 120.0;
 
 pub(super) fn unfinished_jobs(scene: &Scene<'_>, agents: &AgentIds) -> Vec<String> {
     let now = scene.reading.now.time;
@@ -22,10 +20,8 @@ pub(super) fn unfinished_jobs(scene: &Scene<'_>, agents: &AgentIds) -> Vec<Strin
         let Some(task) = youngest else {
             continue;
         };
-        let allowed = match scene.groups[&everywhere].longest_job_seconds(now) {
-            Some(longest) => SHORTEST_JOB_SECONDS.max(2.0 * longest),
-            None => FIRST_JOB_SECONDS,
-        };
+        let longest = scene.groups[&everywhere].longest_job_seconds(now);
+        let allowed = SHORT_JOB_SECONDS.max(2.0 * longest.unwrap_or(0.0));
         if task.age(now) < allowed {
             obstacles.push(format!(
                 "{}: {} may be a job, and gets time to finish",
@@ -41,7 +37,7 @@ impl Guard {
     pub(super) fn dangers(&self, scene: &Scene<'_>, agents: &AgentIds) -> Vec<String> {
         let mut obstacles = Vec::new();
         for (key, group) in &scene.groups {
-            if self.protects(key, group)
+            if (group.is_replicated || self.protects(key, group))
                 && !key.has_ended(&scene.index)
                 && let Some(danger) = self.danger(scene, key, group, agents)
             {
@@ -79,13 +75,11 @@ impl Guard {
         }
         let is_job = first.may_be_job() && group.longest_job_seconds(now).is_some();
         // No order of drains can keep a single replica running.
-        if !is_job && !self.replicated.contains(key) {
+        if !is_job && !group.is_replicated && !self.replicated.contains(key) {
             return None;
         }
-        let stops_healthy_replica = affected
-            .iter()
-            .any(|task| task.condition() == Condition::Healthy);
-        if !stops_healthy_replica && !others.is_empty() {
+        // A replica that fails its check now may still be the one that recovers.
+        if !affected.iter().any(|task| task.ran()) && !others.is_empty() {
             return None;
         }
         let mut survivors = self.stable(scene, group);

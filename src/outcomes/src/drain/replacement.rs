@@ -8,20 +8,82 @@ use crate::{Condition, Task, WINDOW_SECONDS};
 
 #[derive(Default)]
 pub(super) struct Expectation {
-    /// The number of replicas on the drained agents. Each needs a replacement, however it ends.
-    displaced: usize,
+    /// The replicas on the drained agents. Each needs a replacement, however it ends.
+    displaced: BTreeSet<TaskKey>,
     /// The replicas on other agents, which their scheduler may give up.
     others: BTreeSet<TaskKey>,
     /// Decided before the drain, so that a replacement that exits with 0 does not turn a service into a job.
     is_job: bool,
+    /// A job's retry that finishes sooner has probably not done the work.
+    shortest_retry_seconds: f64,
+    /// It had several replicas that are not jobs, so the end of its framework is an outage.
+    outlives_framework: bool,
+    /// Each lowers the expected number by one. They are kept here because the leader forgets ended tasks.
+    released: BTreeSet<TaskKey>,
     time: f64,
+}
+
+impl Expectation {
+    fn replicas(&self) -> usize {
+        self.displaced.len() + self.others.len()
+    }
+
+    fn record_releases(&mut self, scene: &Scene<'_>, group: &Group<'_>) {
+        let finished = group
+            .tasks
+            .iter()
+            .filter(|task| task.condition() == Condition::Finished);
+        let last_finish = finished.map(|task| task.updated).fold(0.0, f64::max);
+        for task in group.tasks.iter().filter(|task| task.updated >= self.time) {
+            let key = task_key(task);
+            let is_other = self.others.contains(&key);
+            let was_counted = is_other || self.displaced.contains(&key);
+            let is_released = match task.condition() {
+                _ if was_counted && scene.has_lost_its_purpose(task) => true,
+                Condition::Stopped => is_other,
+                Condition::Crashed => is_other && self.is_job && last_finish > self.time,
+                Condition::Finished if is_other => task.may_be_job(),
+                Condition::Finished => {
+                    self.is_job
+                        && task.started > self.time
+                        && task.duration() >= self.shortest_retry_seconds
+                }
+                _ => false,
+            };
+            if is_released {
+                self.released.insert(key);
+            }
+        }
+        if self.is_job {
+            let known: HashSet<_> = group.tasks.iter().copied().map(task_key).collect();
+            let forgotten = self.others.iter().filter(|key| !known.contains(*key));
+            self.released.extend(forgotten.cloned());
+        }
+        // A scheduler may reuse an ID, and a new leader learns of tasks gradually.
+        for task in group.live() {
+            self.released.remove(&task_key(task));
+        }
+    }
+
+    fn expected_count(&self, group: &Group<'_>) -> usize {
+        let remaining = self.replicas().saturating_sub(self.released.len());
+        if self.is_job {
+            return remaining;
+        }
+        // Replicas that the scheduler has replaced, rather than given up, are still expected.
+        remaining.max(group.live().count().min(self.replicas()))
+    }
 }
 
 impl Guard {
     pub(super) fn expect_replacements(&mut self, scene: &Scene<'_>, agents: &AgentIds) {
         let time = scene.reading.now.time;
         for (key, group) in &scene.groups {
+            let usual_seconds = group.usual_job_seconds(time).unwrap_or(f64::INFINITY);
             let mut expectation = Expectation {
+                shortest_retry_seconds: self.settings.min_healthy_seconds.min(usual_seconds / 2.0),
+                outlives_framework: group.is_listed
+                    && group.live().filter(|task| !task.may_be_job()).count() > 1,
                 is_job: group.longest_job_seconds(time).is_some(),
                 time,
                 ..Expectation::default()
@@ -31,13 +93,13 @@ impl Guard {
                     Condition::Starting => task.age(time) < WINDOW_SECONDS,
                     condition => condition == Condition::Healthy,
                 };
-                if counts && agents.contains(&*task.agent_id) {
-                    expectation.displaced += 1;
+                if (counts || task.ran()) && agents.contains(&*task.agent_id) {
+                    expectation.displaced.insert(task_key(task));
                 } else if counts {
                     expectation.others.insert(task_key(task));
                 }
             }
-            if expectation.displaced > 0 && self.protects(key, group) {
+            if !expectation.displaced.is_empty() && self.protects(key, group) {
                 self.expectations.insert(key.clone(), expectation);
             }
         }
@@ -50,6 +112,10 @@ impl Guard {
         let mut expectations = std::mem::take(&mut self.expectations);
         expectations.retain(|key, expectation| {
             if key.has_ended(&scene.index) {
+                if expectation.outlives_framework {
+                    obstacles.extend(self.missing_after_framework(scene, key, expectation));
+                    return true;
+                }
                 if !self.replicated.contains(&key.in_all_frameworks()) {
                     let service = key.describe(&scene.index);
                     self.notes.push(format!(
@@ -60,13 +126,15 @@ impl Guard {
             }
             let group = scene.groups.get(key).unwrap_or(&forgotten);
             let stable = self.stable(scene, group);
-            let expected = self.expected_count(group, expectation);
+            expectation.record_releases(scene, group);
+            let expected = expectation.expected_count(group);
             if stable.len() < expected {
                 obstacles.push(self.describe_shortage(scene, key, group, expected));
                 return true;
             }
             // From now on the scheduler may also scale the replacements away.
-            expectation.displaced = 0;
+            expectation.displaced.clear();
+            expectation.released.clear();
             expectation.others = stable.into_iter().map(task_key).collect();
             // A job may be replaced by a run that fails. It is expected again if another of its tasks is drained.
             !expectation.is_job
@@ -75,38 +143,23 @@ impl Guard {
         obstacles
     }
 
-    fn expected_count(&self, group: &Group<'_>, expectation: &Expectation) -> usize {
-        let live: HashSet<_> = group.live().map(task_key).collect();
-        let mut released = HashSet::new();
-        for task in group
-            .tasks
-            .iter()
-            .filter(|task| task.updated >= expectation.time)
-        {
-            let key = task_key(task);
-            let was_counted = expectation.others.contains(&key);
-            let is_released = match task.condition() {
-                Condition::Stopped => was_counted,
-                Condition::Finished if was_counted => task.may_be_job(),
-                Condition::Finished => {
-                    expectation.is_job
-                        && task.started > expectation.time
-                        && task.duration() >= self.settings.min_healthy_seconds
-                }
-                _ => false,
-            };
-            // A scheduler may reuse an ID.
-            if is_released && !live.contains(&key) {
-                released.insert(key);
-            }
-        }
-        let before = expectation.displaced + expectation.others.len();
-        let remaining = before.saturating_sub(released.len());
-        if expectation.is_job {
-            return remaining;
-        }
-        // Replicas that the scheduler has replaced, rather than given up, are still expected.
-        remaining.max(live.len().min(before))
+    /// The drain may have stopped the scheduler, which then returns as a new framework.
+    fn missing_after_framework(
+        &self,
+        scene: &Scene<'_>,
+        key: &GroupKey,
+        expectation: &Expectation,
+    ) -> Option<String> {
+        let successors = scene
+            .groups
+            .get(&key.in_all_frameworks())
+            .into_iter()
+            .flat_map(|group| self.stable(scene, group))
+            .filter(|task| task.started > expectation.time)
+            .count();
+        let expected = expectation.replicas();
+        (successors < expected).then(|| format!(
+            "{}: its framework has ended, and {successors} of {expected} replicas are healthy in another", key.describe(&scene.index)))
     }
 
     pub(super) fn describe_probation(

@@ -295,7 +295,7 @@ async fn forget_drained(
         let state = loop {
             match state_of(cluster, results.entries[index].id).await {
                 Ok(state) => break state,
-                Err(failure) => cluster.recover(failure).await?,
+                Err(failure) => cluster.outlast(failure).await?,
             }
         };
         match state {

@@ -112,7 +112,7 @@ impl Health {
                 Ok(observed) => observed,
                 Err(failure) => {
                     *cause = failure.to_string();
-                    cluster.recover(failure).await?;
+                    cluster.outlast(failure).await?;
                     continue;
                 }
             };

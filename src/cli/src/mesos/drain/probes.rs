@@ -1,10 +1,9 @@
 //! Finds agents that are down although the leader does not show it. Their tasks must not count as healthy.
 
-use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use client::{Observed, Server};
-use outcomes::drain::AgentIds;
+use outcomes::drain::{AgentIds, relied_on};
 use tokio::task::JoinSet;
 
 use crate::mesos::Kind;
@@ -13,8 +12,6 @@ use crate::mesos::model::{Agent, AgentState};
 
 const AGENT_TIMEOUT: Duration = Duration::from_secs(3);
 const MOST_AT_ONCE: usize = 128;
-/// A service that remains on more agents than this is unlikely to have lost them all unnoticed.
-const FEW_AGENTS: usize = 3;
 
 pub fn server(cluster: &Cluster, agent: &Agent) -> Server {
     let mut server = cluster.agent(agent).with_password_on_demand();
@@ -26,10 +23,13 @@ pub fn server(cluster: &Cluster, agent: &Agent) -> Server {
 pub async fn mark_silent_agents(cluster: &Cluster, observed: &mut Observed, next: &AgentIds) {
     let state = &observed.state;
     let mut down = silent(cluster, state, &possibly_disconnected(observed)).await;
-    let relied_on = relied_on(state, next);
-    // Silence means nothing on a workstation that cannot reach agents.
-    if !relied_on.is_empty() && silent(cluster, state, next).await.len() < next.len() {
-        down.extend(silent(cluster, state, &relied_on).await);
+    // The leader needs over a minute to notice that an agent is frozen.
+    if !next.is_empty() {
+        let relied_on = relied_on(&observed.observation(), next);
+        // Silence means nothing on a workstation that cannot reach agents.
+        if !relied_on.is_empty() && silent(cluster, state, next).await.len() < next.len() {
+            down.extend(silent(cluster, state, &relied_on).await);
+        }
     }
     for agent in &mut observed.state.agents {
         let is_in_service = matches!(agent.state, AgentState::Active | AgentState::Deactivated);
@@ -56,26 +56,6 @@ fn possibly_disconnected(observed: &Observed) -> AgentIds {
     in_state(AgentState::Deactivated)
         .map(|agent| agent.id.clone())
         .collect()
-}
-
-/// The agents that would have the last few replicas of a service. The leader needs over a minute to notice that one is frozen.
-fn relied_on(state: &Snapshot, next: &AgentIds) -> AgentIds {
-    let mut services = HashMap::<_, HashSet<_>>::new();
-    for task in state.tasks.iter().filter(|task| task.state.is_active()) {
-        services
-            .entry(task.service_name())
-            .or_default()
-            .insert(&task.slave_id);
-    }
-    let mut found = AgentIds::new();
-    for agents in services.into_values() {
-        let (leaving, staying): (Vec<&String>, Vec<_>) =
-            agents.into_iter().partition(|id| next.contains(*id));
-        if !leaving.is_empty() && staying.len() <= FEW_AGENTS {
-            found.extend(staying.into_iter().cloned());
-        }
-    }
-    found
 }
 
 async fn silent(cluster: &Cluster, state: &Snapshot, ids: &AgentIds) -> AgentIds {

@@ -19,6 +19,15 @@ const THREATS: [&str; 9] = [
 const THREATS_IF_CRITICAL: [&str; 2] = ["certificate_expiring", "disk_filling"];
 
 #[derive(Debug, Default, Deserialize)]
+pub struct Report {
+    pub findings: Vec<Diagnosis>,
+    /// Whether a working leader made it.
+    pub complete: Option<bool>,
+    #[serde(default)]
+    pub not_checked: Vec<String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct Diagnosis {
     pub id: String,
@@ -34,12 +43,16 @@ pub struct Affected {
     pub kind: String,
     pub id: String,
     pub evidence: String,
+    /// Release 0.5.0 reports neither this field nor the next.
+    stops_work: Option<bool>,
+    pub flapping_since: Option<f64>,
 }
 
 impl Diagnosis {
-    pub fn threatens_work(&self) -> bool {
+    pub fn threatens_work(&self, object: &Affected) -> bool {
+        let is_critical = object.stops_work.unwrap_or(self.severity == "critical");
         let id = self.id.as_str();
-        THREATS.contains(&id) || THREATS_IF_CRITICAL.contains(&id) && self.severity == "critical"
+        THREATS.contains(&id) || THREATS_IF_CRITICAL.contains(&id) && is_critical
     }
 
     /// What a snapshot stores.
@@ -49,20 +62,17 @@ impl Diagnosis {
 }
 
 /// Apache Mesos has none.
-pub async fn read(leader: &Server) -> Result<Vec<Diagnosis>, Failure> {
-    #[derive(Deserialize)]
-    struct Report {
-        findings: Vec<Diagnosis>,
-    }
-    let mut findings = match leader.get::<Report>("/master/doctor").await {
-        Err(failure) if failure.kind == Kind::NotFound => Vec::new(),
-        report => report?.findings,
+pub async fn read(leader: &Server) -> Result<Report, Failure> {
+    let mut report = match leader.get::<Report>("/master/doctor").await {
+        Err(failure) if failure.kind == Kind::NotFound => Report::default(),
+        report => report?,
     };
-    for finding in findings
+    for finding in report
+        .findings
         .iter_mut()
         .filter(|finding| finding.objects.is_empty())
     {
         finding.objects.push(Affected::default());
     }
-    Ok(findings)
+    Ok(report)
 }

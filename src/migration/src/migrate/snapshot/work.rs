@@ -22,10 +22,13 @@ impl Work {
         // An infinite timeout is not a JSON number.
         let lasting = (observed.state.frameworks.iter())
             .filter(|one| !one.failover_timeout.is_null() && one.failover_timeout != 0.0);
-        let threats = diagnoses
-            .iter()
-            .filter(|diagnosis| diagnosis.threatens_work())
-            .flat_map(|diagnosis| diagnosis.objects.iter().map(|object| diagnosis.key(object)));
+        let threats = diagnoses.iter().flat_map(|diagnosis| {
+            diagnosis
+                .objects
+                .iter()
+                .filter(|object| diagnosis.threatens_work(object))
+                .map(|object| diagnosis.key(object))
+        });
         let capacities = observed
             .state
             .agents

@@ -99,6 +99,7 @@ impl<'a> Canary<'a> {
             }
         });
         let mut trial = Trial::new(self.options, goal, &agents);
+        let mut withheld = Vec::new();
         if !trial.is_over() {
             let mut session = self.subscribe(master.clone(), None).await?;
             let outcome = self.drive(&mut session, &mut trial).await;
@@ -107,8 +108,11 @@ impl<'a> Canary<'a> {
             }
             outcome?;
             agents = master.admitted_agents(None).await?;
+            // Without the quotas, an agent that was not offered stays undecided.
+            let roles: Value = master.get("/master/roles").await.unwrap_or_default();
+            withheld = room::withheld(&agents, &roles, &self.options.canary_role);
         }
-        Ok(trial.results(&agents))
+        Ok(trial.results(&agents, &withheld))
     }
 
     async fn subscribe(&self, mut master: Server, id: Option<&Value>) -> Result<Session, Failure> {

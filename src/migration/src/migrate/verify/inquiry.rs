@@ -142,7 +142,7 @@ impl<'a> Inquiry<'a> {
             tokio::time::sleep(Duration::from_secs_f64(oldest - passed)).await;
         }
         match diagnosis::read(&cluster.master).await {
-            Ok(diagnoses) => daemons::findings(evidence, &self.changed, &diagnoses),
+            Ok(report) => daemons::findings(evidence, &self.changed, &report),
             Err(failure) => {
                 let text = format!("Doctor's findings are unknown. {failure}");
                 vec![

@@ -34,22 +34,56 @@ pub fn is_full(agent: &Agent) -> bool {
         .any(|(name, needed)| !covers(unused(agent, name), *needed))
 }
 
-/// A role can use unreserved resources, its own reservations and those of its ancestors.
-pub fn has_room(agent: &Agent, role: &str) -> bool {
+fn unused_reservation(agent: &Agent, owner: &str, name: &str) -> f64 {
+    let used = agent
+        .used_resources_full
+        .iter()
+        .filter(|resource| reservation_role(resource) == Some(owner));
+    sum(agent.reserved_resources_full[owner].iter(), name) - sum(used, name)
+}
+
+fn unreserved(agent: &Agent, name: &str) -> f64 {
+    let owners = agent.reserved_resources_full.keys();
+    let reserved: f64 = owners
+        .map(|owner| unused_reservation(agent, owner, name))
+        .sum();
+    unused(agent, name) - reserved
+}
+
+fn is_within(role: &str, owner: &str) -> bool {
+    owner == role || resources::roles::is_strict_subrole_of(role, owner)
+}
+
+/// A role can use its own reservations, those of its ancestors, and the unreserved resources that are not `withheld`.
+pub fn has_room(agent: &Agent, role: &str, withheld: &[&str]) -> bool {
     NEEDS.iter().all(|(name, needed)| {
-        let mut unreserved = unused(agent, name);
-        for (owner, reserved) in &agent.reserved_resources_full {
-            let used = agent
-                .used_resources_full
-                .iter()
-                .filter(|resource| reservation_role(resource) == Some(owner.as_str()));
-            let free = sum(reserved.iter(), name) - sum(used, name);
-            let is_usable = owner == role || resources::roles::is_strict_subrole_of(role, owner);
-            if is_usable && covers(free, *needed) {
-                return true;
-            }
-            unreserved -= free;
-        }
-        covers(unreserved, *needed)
+        let is_reserved = agent.reserved_resources_full.keys().any(|owner| {
+            is_within(role, owner) && covers(unused_reservation(agent, owner, name), *needed)
+        });
+        is_reserved || !withheld.contains(name) && covers(unreserved(agent, name), *needed)
     })
+}
+
+/// The resources whose whole free amount is kept for the guarantees of other roles. `roles` is the response of `/master/roles`.
+pub fn withheld(agents: &[Agent], roles: &Value, role: &str) -> Vec<&'static str> {
+    let mut names = Vec::new();
+    for (name, needed) in NEEDS {
+        let mut own = 0.0;
+        let mut foreign = 0.0;
+        for listed in roles["roles"].as_array().into_iter().flatten() {
+            let amount = |key: &str| listed["quota"][key][name].as_f64().unwrap_or(0.0);
+            let unmet = (amount("guarantee") - amount("consumed")).max(0.0);
+            let owner = listed["name"].as_str().unwrap_or_default();
+            if is_within(role, owner) {
+                own += unmet;
+            } else if !owner.contains('/') {
+                foreign += unmet;
+            }
+        }
+        let free: f64 = agents.iter().map(|agent| unreserved(agent, name)).sum();
+        if !covers(own, needed) && !covers(free - foreign, needed) {
+            names.push(name);
+        }
+    }
+    names
 }

@@ -192,8 +192,8 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// `agents` is the leader's list after the trial.
-    pub fn results(self, agents: &[Agent]) -> Results {
+    /// `agents` is the leader's list after the trial. `withheld` names the resources that are kept for guarantees.
+    pub fn results(self, agents: &[Agent], withheld: &[&str]) -> Results {
         let mut results = Results::default();
         let agents: BTreeMap<_, _> = agents.iter().map(|agent| (&agent.id, agent)).collect();
         let has_launched = self.count(|stage| {
@@ -215,7 +215,7 @@ impl<'a> Trial<'a> {
                     continue;
                 }
                 Stage::AwaitsOffer | Stage::NotOffered => {
-                    not_offered(self.options, agents.get(&id).copied())
+                    not_offered(self.options, agents.get(&id).copied(), withheld)
                 }
                 Stage::Launched(state) => {
                     Undecided.because(format!("The task is still {state} after --canary-timeout"))
@@ -259,7 +259,7 @@ fn about_masters(options: &CanaryOptions, mut results: Results) -> Results {
 fn obstacle(options: &CanaryOptions, agent: &Agent) -> Option<Judgement> {
     let role = &options.canary_role;
     Some(match &agent.state {
-        AgentState::Active if has_room(agent, role) => return None,
+        AgentState::Active if has_room(agent, role, &[]) => return None,
         AgentState::Active if is_full(agent) => NotTested.because("The agent is full"),
         AgentState::Active => NotTested.because(format!(
             "Too little can be offered to role '{role}': the free resources are reserved. Choose another --canary-role"
@@ -269,7 +269,7 @@ fn obstacle(options: &CanaryOptions, agent: &Agent) -> Option<Judgement> {
     })
 }
 
-fn not_offered(options: &CanaryOptions, agent: Option<&Agent>) -> Judgement {
+fn not_offered(options: &CanaryOptions, agent: Option<&Agent>, withheld: &[&str]) -> Judgement {
     let Some(agent) = agent else {
         return Undecided.because("The agent is no longer registered");
     };
@@ -279,6 +279,11 @@ fn not_offered(options: &CanaryOptions, agent: Option<&Agent>) -> Judgement {
         "another framework holds its offer. Raise --canary-offer-wait, or set --offer_timeout on the masters"
     };
     obstacle(options, agent).unwrap_or_else(|| {
+        if !has_room(agent, &options.canary_role, withheld) {
+            return NotTested.because(
+                "The free resources are kept for guarantees. Choose another --canary-role",
+            );
+        }
         Undecided.because(format!(
             "Too little was offered to role '{}' although the agent has room; {remedy}",
             options.canary_role

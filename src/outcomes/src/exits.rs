@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use outcomes::{
+use crate::{
     Cause, Check, Condition, Observation, Question, Subject, Task, Verdict, WINDOW_SECONDS,
 };
 
@@ -10,8 +10,8 @@ const SHORT_SECONDS: f64 = 30.0;
 /// So many tasks must have run one after another.
 const FEWEST: usize = 3;
 
-/// A check has failed if a similar task has run for long, which shows a service. Otherwise its verdict is unknown.
-pub(super) fn find(observation: &Observation<'_>) -> Vec<Check> {
+/// A check has failed if a similar task has run for long, which shows a service. Otherwise its verdict is unknown, and [`crate::assess`] omits it.
+pub fn find(observation: &Observation<'_>) -> Vec<Check> {
     let checked = || {
         observation
             .tasks
