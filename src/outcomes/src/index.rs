@@ -1,6 +1,6 @@
 //! An observation, arranged for lookups.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use crate::{Agent, Condition, Framework, Observation, Subject, Task, WINDOW_SECONDS};
 
@@ -19,7 +19,18 @@ pub(crate) struct Index<'a> {
 impl<'a> Index<'a> {
     pub(crate) fn new(now: &'a Observation<'a>) -> Self {
         let mut services = BTreeMap::<_, Vec<_>>::new();
+        let mut ended = HashSet::new();
         for task in &now.tasks {
+            // An agent that returns from being unreachable reports its completed tasks again, and the master lists both copies.
+            let run = (
+                &task.framework_id,
+                &task.id,
+                task.started.to_bits(),
+                task.updated.to_bits(),
+            );
+            if !task.is_live() && !ended.insert(run) {
+                continue;
+            }
             services
                 .entry((&*task.framework_id, task.service()))
                 .or_default()

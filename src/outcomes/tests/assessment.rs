@@ -94,6 +94,15 @@ fn scaling_down_passes_and_an_unhealthy_replica_fails_unless_it_was_so_before() 
 }
 
 #[test]
+fn a_replica_that_is_listed_twice_needs_one_replacement() {
+    let mut cluster = with("web", 3, TaskRunning);
+    kill(&mut cluster, 2, Some(Reason::SlaveDraining));
+    launch(&mut cluster, "web", 1, TaskRunning);
+    cluster.tasks.push(cluster.tasks[2].clone());
+    assert_eq!(causes(&cluster), []);
+}
+
+#[test]
 fn a_displaced_replica_is_missed_until_its_replacement_is_healthy() {
     let mut cluster = with("web", 3, TaskRunning);
     let before = Baseline::of(&cluster);

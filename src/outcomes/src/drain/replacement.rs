@@ -213,7 +213,7 @@ impl Guard {
         } else if let Some(task) = latest(Condition::Crashed) {
             format!("{} ended with {}", index.locate(task), task.ending())
         } else {
-            "no replacement is under way (its scheduler has found no room yet, or does not relaunch it)".to_owned()
+            "no replacement is under way yet (if that lasts, its scheduler has found no room, or does not relaunch it)".to_owned()
         };
         format!(
             "{}: {healthy} of {expected} replicas are healthy; {cause}",
