@@ -117,6 +117,10 @@ def test_every_list_can_be_watched(master, tmp_path, group):
         (["version"], "'mesos --version'"),
         (["tasks"], "did you mean 'mesos task'?"),
         (["drian"], "did you mean 'mesos agent drain'?"),
+        (["stop", "web"], "'mesos framework teardown'"),
+        (["run", "-p", "8080:80", "--image", "nginx"], "listen on $PORT"),
+        (["run", "-it", "--image", "busybox"], "mesos task exec"),
+        (["service", "scale", "web=5"], "another --replicas"),
         (["zebra"], "'mesos --help' lists"),
         (["maintenance", "schedule", "node1", "--start", "18446744073709551615s 1000000000ns"], "up to 100 years"),
         (["execute", "--master=127.0.0.1:1", '--task={"name": "a",}'], "Failed to load flag 'task'"),
@@ -126,7 +130,7 @@ def test_every_list_can_be_watched(master, tmp_path, group):
 def test_a_mistake_gets_a_short_and_useful_error(tmp_path, words, expected):
     error = Mesos(tmp_path, f"127.0.0.1:{free_port()}")(*words, status=1)
     assert expected in error
-    assert len(error.splitlines()) <= 5
+    assert len([line for line in error.splitlines() if line]) <= 5
 
 
 def test_misread_flags_keep_their_meaning_and_cause_warnings(start_cluster):

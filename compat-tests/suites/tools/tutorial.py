@@ -84,7 +84,8 @@ def test_the_tutorial_leads_to_three_replicas_and_a_drain_without_an_outage(read
     service = reader.enter("service", until="3/3 healthy")
     assert "healthy on localhost:" in service and "healthy on agent2.localhost:" in service
     assert reader.serving() == 3
-    assert "web." in reader.enter("inspect")
+    shown = reader.enter("inspect")
+    assert "web." in shown and "Addresses:" in shown
     samples = []
     assert "was killed by a drain" in reader.enter("drain", meanwhile=lambda: samples.append(reader.serving()))
     assert min(samples) >= 1 and samples[-1] == 3

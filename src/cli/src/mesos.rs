@@ -101,7 +101,8 @@ fn run(arguments: &[OsString]) -> Result<u8, Failure> {
     programs::hand_over(&Arguments::command(), words)?;
     let Arguments { options, command } = match Arguments::try_parse_from(arguments) {
         Ok(parsed) => parsed,
-        Err(usage) => {
+        Err(mut usage) => {
+            suggestions::add_tip(&mut usage, words);
             usage.print()?;
             if usage.kind() == ErrorKind::DisplayVersion {
                 logging::version::name_build();

@@ -180,6 +180,13 @@ fn table(services: &[Service]) -> Table {
     table
 }
 
+/// The agent's host name with the task's first port, if it has one.
+fn address(task: &Task) -> Option<String> {
+    let ports = task.resources.0.get("ports")?.as_str()?;
+    let (first, _) = ports.strip_prefix('[')?.split_once('-')?;
+    Some(format!("{}:{first}", task.hostname))
+}
+
 async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result<(), Failure> {
     #[derive(Serialize)]
     struct Shown<'a> {
@@ -205,6 +212,12 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
             ended_tasks,
         });
     }
+    let addresses: Vec<String> = tasks
+        .iter()
+        .copied()
+        .filter_map(address)
+        .take(BRIEF)
+        .collect();
     output::fields(&[
         ("Name", &summary.name),
         ("Named by", &service.named_by()),
@@ -219,6 +232,7 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
             &format!("{} of {}", summary.healthy, summary.replicas),
         ),
         ("Agents", &summary.agents),
+        ("Addresses", &addresses.join(", ")),
         (
             "Failures",
             &format!("{} in the last 10 minutes", summary.recent_failures),

@@ -1,18 +1,84 @@
-//! What somebody probably meant by a command that does not exist.
+//! What somebody probably meant by a command or an option that does not exist.
+
+use std::ffi::OsString;
 
 use clap::Command;
+use clap::error::{ContextKind, ContextValue};
 
 /// Words that other tools use.
-const SYNONYMS: [(&[&str], &str); 7] = [
+const SYNONYMS: [(&[&str], &str); 8] = [
     (&["version"], "--version"),
     (&["ls", "get", "jobs", "pods"], "task list"),
     (&["node", "nodes", "slaves", "hosts"], "agent list"),
     (&["describe", "inspect"], "task show"),
     (&["stop", "rm", "delete"], "task kill"),
+    (&["stop", "rm", "delete"], "framework teardown"),
     (&["status", "health", "info"], "doctor"),
     (&["start", "launch", "submit", "deploy"], "run"),
 ];
 const MOST_SUGGESTIONS: usize = 3;
+
+/// Habits from Docker and Kubernetes: our command, the words that it lacks, and what to do instead.
+const HABITS: [(&str, &[&str], &str); 9] = [
+    (
+        "run",
+        &["-p", "--publish"],
+        "tasks use the agent's network; pass --port, and listen on $PORT",
+    ),
+    (
+        "run",
+        &["-i", "-t", "--interactive", "--tty"],
+        "a task has no input; start it, then use 'mesos task exec -it TASK sh'",
+    ),
+    (
+        "run",
+        &["-d", "--detach", "--restart"],
+        "with --name and --replicas, tasks are restarted, and they outlive this command",
+    ),
+    (
+        "run",
+        &["-v", "--volume", "--mount"],
+        "'mesos run' has no volumes; 'mesos-execute --volumes' does",
+    ),
+    (
+        "run",
+        &["--rm"],
+        "leave it out; the agent removes a container when its task ends",
+    ),
+    ("run", &["-m", "--memory"], "use --mem"),
+    (
+        "service",
+        &["scale", "update"],
+        "if 'mesos run' started the service, stop that command and repeat it with another --replicas",
+    ),
+    ("service", &["logs"], "use 'mesos task logs --all SERVICE'"),
+    (
+        "service",
+        &["stop", "rm", "delete"],
+        "if 'mesos run' started the service, use 'mesos framework teardown NAME'",
+    ),
+];
+
+/// Replaces the parser's general tips if the error comes from such a habit.
+pub fn add_tip(error: &mut clap::Error, words: &[OsString]) {
+    let unknown = error
+        .get(ContextKind::InvalidArg)
+        .or(error.get(ContextKind::InvalidSubcommand));
+    let Some(ContextValue::String(unknown)) = unknown else {
+        return;
+    };
+    let habit = HABITS.iter().find(|(command, lacking, _)| {
+        words.iter().any(|word| word == command) && lacking.contains(&unknown.as_str())
+    });
+    if let Some((.., tip)) = habit {
+        error.remove(ContextKind::SuggestedArg);
+        error.remove(ContextKind::SuggestedSubcommand);
+        error.insert(
+            ContextKind::Suggested,
+            ContextValue::StyledStrs(vec![(*tip).into()]),
+        );
+    }
+}
 
 /// The end of the sentence about the unknown command.
 pub fn hint(program: &Command, typed: &str) -> String {
@@ -29,8 +95,10 @@ pub fn hint(program: &Command, typed: &str) -> String {
 }
 
 fn candidates(program: &Command, typed: &str) -> Vec<String> {
-    if let Some((_, command)) = SYNONYMS.iter().find(|(words, _)| words.contains(&typed)) {
-        return vec![(*command).to_owned()];
+    let synonyms = SYNONYMS.iter().filter(|(words, _)| words.contains(&typed));
+    let commands: Vec<String> = synonyms.map(|(_, command)| (*command).to_owned()).collect();
+    if !commands.is_empty() {
+        return commands;
     }
     let groups = || program.get_subcommands();
     let all = groups().chain(groups().flat_map(Command::get_subcommands));

@@ -41,6 +41,12 @@ pub fn end(status: &TaskStatus) -> String {
     if text.ends_with(NO_IMAGES) {
         text += "; the agent needs --image_providers=docker, and filesystem/linux,docker/runtime in --isolation";
     }
+    if text.contains("'404' when trying to get the manifest") {
+        text += "; check the image's name and tag, and the agent's --docker_registry";
+    }
+    if text.ends_with("health check timed out") && status.reason() == Reason::AgentRemoved {
+        text += " (its agent no longer answers the master)";
+    }
     if text.contains("No such user") {
         text += "; use --user to name one that exists on the agent";
     }

@@ -20,6 +20,7 @@ use crate::mesos::{launch_phase, model};
 /// Shorter waits are not reported.
 pub const QUIET_PERIOD: Duration = Duration::from_secs(3);
 const LAUNCH_INTERVAL: Duration = Duration::from_secs(2);
+const LONGEST_LAUNCH_INTERVAL: Duration = Duration::from_secs(10);
 const OFFER_INTERVAL: Duration = Duration::from_secs(30);
 
 pub struct Progress {
@@ -71,13 +72,16 @@ async fn report_launch(mut cluster: Cluster, framework_id: String, task: Task) {
         ..model::Task::default()
     };
     let mut printed = String::new();
+    let mut interval = LAUNCH_INTERVAL;
     loop {
-        sleep(LAUNCH_INTERVAL).await;
+        sleep(interval).await;
         refresh_leader(&mut cluster).await;
         if let Some(phase) = launch_phase::of(&cluster, &listed, Route::default()).await
             && phase.description() != printed
         {
             printed = phase.description().to_owned();
+            // The text of a long pull changes all the time.
+            interval = (interval + LAUNCH_INTERVAL / 2).min(LONGEST_LAUNCH_INTERVAL);
             note(&format!(
                 "Waiting for {} to start on {}: {printed}",
                 task.id,
