@@ -99,6 +99,40 @@ def test_new_masters_must_launch_a_task_unless_the_cluster_is_full(daemons, tmp_
     assert site.verify(0, "--canary") == {} and "No active agent has room" in site.evidence("not_tested")
 
 
+def test_acls_that_deny_running_work_are_undecided_until_a_new_snapshot(daemons, tmp_path, target):
+    site = Migration(daemons, tmp_path, target, master_flags={"agent_ping_timeout": "2secs"})
+    site.framework("apps", checkpoint=True).start("web", "sleep 1000")
+
+    def restart_master(principal):
+        site.master.kill()
+        rule = {"principals": {"values": [principal]}, "users": {"type": "ANY"}}
+        site.master.flags["acls"] = json.dumps({"run_tasks": [rule, rule | {"principals": {"type": "NONE"}}]})
+        site.master.start()
+        eventually(lambda: http.get_json(site.master.address, "/tasks")["tasks"], 60, "the agent has reregistered")
+
+    # The scheduler stays away, so the snapshot must not expect it.
+    restart_master("p")
+    site.snapshot()
+    restart_master("p")
+    assert site.verify(0) == {} and "--acls" not in json.dumps(site.report)
+    restart_master("other")
+    site.verify(UNDECIDED)
+    assert "deny run_tasks for 'root' to framework apps" in site.evidence("undecided")
+    site.snapshot()
+    restart_master("other")
+    assert site.verify(0) == {} and "deny run_tasks" in site.evidence("preexisting")
+
+
+def test_an_agent_that_lost_a_variable_is_undecided_although_the_canary_finishes(restarted):
+    path = {"PATH": "/usr/bin:/bin"}
+    site = restarted(executor_environment_variables=json.dumps(path | {"DB": "hunter2"}))
+    assert site.verify(0) == {} and "hunter2" not in site.file.read_text()
+    site.snapshot()
+    site.restart_agent(executor_environment_variables=json.dumps(path))
+    assert site.verify(UNDECIDED, "--canary") == {"undecided": [("agent", site.agent_id)]} and site.report["canary_passed"]
+    assert "--executor_environment_variables no longer has DB." in site.evidence("undecided")
+
+
 def test_a_slow_canary_holds_no_offer_and_ends_with_the_command(restarted):
     site = restarted()
     with site.mesos.running(f"migrate verify {site.file} --canary", "--canary-command=sleep 1000"):

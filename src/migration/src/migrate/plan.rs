@@ -9,7 +9,7 @@ mod modules;
 mod printed;
 mod report;
 mod tasks;
-mod text_format;
+pub mod text_format;
 
 use cli::mesos::migrate::FOUND;
 use cli::mesos::options::Options;

@@ -1,12 +1,13 @@
 //! `mesos migrate snapshot`: records what `verify` will look for.
 //!
 //! [`observe`], [`masters`] and [`diagnosis`] send the requests; [`record`], [`sighting`], [`holdings`], [`capacity`] and [`work`] turn the responses into the
-//! [`model`]; [`file`] stores it.
+//! [`model`]; [`file`] stores it. [`workload`] and [`launch_flags`] read what a relaunch needs.
 
 pub mod capacity;
 pub mod diagnosis;
 pub mod file;
 mod holdings;
+pub mod launch_flags;
 mod masters;
 pub mod model;
 pub mod observe;
@@ -15,6 +16,7 @@ pub mod sighting;
 #[cfg(test)]
 mod tests;
 mod work;
+pub mod workload;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -41,8 +43,24 @@ async fn take(cluster: &Cluster) -> Result<Snapshot, Failure> {
         .unwrap_or_default()
         .findings;
     let reading = observe::observe(cluster, None).await?;
+    let mut work = Work::of(&reading.observed, &reading.state, &diagnoses);
+    // Firewall rules may disable this endpoint, which must not prevent a snapshot.
+    let running = workload::Workload::read(&cluster.master)
+        .await
+        .unwrap_or_default();
+    if let Ok(flags) = cluster.master.flags().await
+        && let Ok(acls) = workload::acls(&flags)
+    {
+        work.refusals = running.refusals(&acls);
+    }
+    let agents = reading.observed.state.agents.iter().collect();
+    work.launch_flags = launch_flags::read(cluster, agents).await;
+    let runtimes = running.runtimes();
+    for flags in work.launch_flags.values_mut() {
+        launch_flags::retain_used(flags, &runtimes);
+    }
     Ok(Snapshot {
-        work: Some(Work::of(&reading.observed, &reading.state, &diagnoses)),
+        work: Some(work),
         ..reading.state
     })
 }

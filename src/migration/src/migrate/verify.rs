@@ -3,7 +3,7 @@
 //! An [`inquiry`] asks the masters, and each agent that has reregistered or is in doubt ([`witness`]). The [`evidence`] is
 //! compared with the snapshot in pure code: [`agents`], [`tasks`], [`reservations`] and [`masters`] each return a
 //! [`finding`] for what they cannot account for. [`work`] adds the shared assessment of outcomes, [`daemons`] adds
-//! resources and doctor's findings, and the [`canary`] runs last.
+//! resources and doctor's findings, [`relaunch`] adds ACLs and agent flags, and the [`canary`] runs last.
 
 mod agents;
 mod canary;
@@ -12,6 +12,7 @@ mod evidence;
 mod finding;
 mod inquiry;
 mod masters;
+mod relaunch;
 mod report;
 mod reservations;
 #[cfg(test)]

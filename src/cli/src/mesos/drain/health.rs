@@ -95,7 +95,9 @@ impl Health {
             let limit = humantime::format_duration(limit);
             Kind::WaitExpired
                 .because(format!("Stopped after waiting {limit}: {cause}"))
+                .and("Fix the cause; 'mesos service show NAME' shows whether replacements have crashed")
                 .and("Run the command again to continue, with --ignore NAME for a service or job that may stop")
+                .and("Deactivated agents get no tasks until 'mesos agent undrain'")
         })?
     }
 

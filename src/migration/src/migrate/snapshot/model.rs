@@ -1,4 +1,4 @@
-//! What a snapshot records. Commands, environments, labels and flags may be secret, and have no field here.
+//! What a snapshot records. Commands, labels and the values of variables may be secret, and have no field here.
 //!
 //! Outside [`Work`], all numbers are integers, so that a program that reformats the file does not change them. A changed field is a new
 //! version of the file.
@@ -9,6 +9,8 @@ use client::model::TaskState;
 use serde::{Deserialize, Serialize};
 
 use super::capacity::Capacity;
+use super::launch_flags::LaunchFlags;
+use super::workload::Refusal;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Snapshot {
@@ -46,12 +48,18 @@ pub struct Work {
     pub lasting: BTreeSet<String>,
     /// Why tasks may be missing from the snapshot.
     pub unseen: Option<String>,
-    /// By agent ID. Release 0.5.0 did not record this field or the next.
+    /// By agent ID. Release 0.5.0 did not record this field or those below.
     #[serde(default)]
     pub capacities: BTreeMap<String, Capacity>,
     /// Doctor's findings that threaten work, as `FINDING/OBJECT`.
     #[serde(default)]
     pub threats: BTreeSet<String>,
+    /// By agent ID, for the agents whose flags could be read.
+    #[serde(default)]
+    pub launch_flags: BTreeMap<String, LaunchFlags>,
+    /// What the leader's ACLs already denied.
+    #[serde(default)]
+    pub refusals: BTreeSet<Refusal>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

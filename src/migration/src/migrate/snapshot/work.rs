@@ -40,6 +40,7 @@ impl Work {
             lasting: lasting.map(|one| one.id.clone()).collect(),
             baseline: Baseline::of(&observation),
             unseen: unseen.map(|check| check.detail.clone()),
+            ..Self::default()
         }
     }
 }

@@ -11,7 +11,7 @@ use super::daemons::{self, Changed};
 use super::evidence::{Evidence, History};
 use super::finding::{Finding, Object, Verdict};
 use super::witness::{self, Witness};
-use super::{canary, work};
+use super::{canary, relaunch, work};
 use crate::migrate::snapshot::diagnosis;
 use crate::migrate::snapshot::model::{AgentState, Snapshot};
 use crate::migrate::snapshot::observe::observe;
@@ -33,6 +33,7 @@ pub struct Inquiry<'a> {
     pub changed: Changed,
     /// The agents that have registered again without a restart.
     reconnected: HashSet<String>,
+    agent_flags: relaunch::AgentFlags,
 }
 
 impl<'a> Inquiry<'a> {
@@ -44,6 +45,7 @@ impl<'a> Inquiry<'a> {
             unchecked: BTreeMap::new(),
             changed: Changed::default(),
             reconnected: HashSet::new(),
+            agent_flags: relaunch::AgentFlags::default(),
         }
     }
 
@@ -111,6 +113,15 @@ impl<'a> Inquiry<'a> {
         // After a loss the result is final, and doctor could only delay it.
         if !findings.iter().any(|one| one.verdict == Verdict::Lost) {
             findings.extend(self.ask_doctor(cluster, &evidence, &reading.observed).await);
+            let agents = &reading.observed.state.agents;
+            findings.extend(
+                self.agent_flags
+                    .check(cluster, self.before, agents, &self.changed.agents)
+                    .await,
+            );
+            if self.changed.masters {
+                findings.extend(relaunch::check_acls(&cluster.master, &evidence).await);
+            }
         }
         let open: HashSet<_> = (findings.iter())
             .filter(|finding| finding.verdict > Verdict::Expected)

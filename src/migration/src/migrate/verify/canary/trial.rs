@@ -237,14 +237,12 @@ impl<'a> Trial<'a> {
 fn about_masters(options: &CanaryOptions, mut results: Results) -> Results {
     let findings = std::mem::take(&mut results.findings);
     if results.passed.is_empty() {
+        let has_agents = !findings.is_empty();
         let gravest = findings.into_iter().max_by_key(|finding| finding.verdict);
         let mut finding = gravest
             .filter(|finding| finding.verdict > NotTested)
             .unwrap_or_else(|| {
-                let text = format!(
-                    "No active agent has room for role '{}'",
-                    options.canary_role
-                );
+                let text = if has_agents { format!("No active agent has room for role '{}'", options.canary_role) } else { "No agent is left to try: each is inactive, has not reregistered, or is listed separately".to_owned() };
                 NotTested.because(text).about(Object::Canary, NAME)
             });
         finding
