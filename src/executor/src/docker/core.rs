@@ -303,6 +303,11 @@ impl DockerExecutor {
         self.inspect_by.is_some()
     }
 
+    /// Whether the next timeout would report the task's end without an exit status.
+    pub(super) fn gives_up_on_exit_status(&self, now: Instant) -> bool {
+        self.notice_by.is_some_and(|at| at <= now)
+    }
+
     /// The agent is gone, and may return.
     pub(super) fn disconnected(&mut self) {
         self.session.disconnected();

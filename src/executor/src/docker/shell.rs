@@ -229,7 +229,8 @@ impl Shell<'_> {
             if exited {
                 self.process_exited(now);
             }
-            if let Some(status) = self.exited.take_if(|exited| exited.deadline <= now).and_then(|exited| exited.status()) {
+            let gives_up = self.executor.gives_up_on_exit_status(now);
+            if let Some(status) = self.exited.take_if(|exited| gives_up || exited.deadline <= now).and_then(|exited| exited.status()) {
                 self.decide(now, Input::Ended(status));
             }
             for report in self.checks.progress(now, &ready) {
