@@ -52,8 +52,13 @@ fn start_time(task: &Task) -> f64 {
 impl Launches {
     /// Decides about what the master lists: it removes executors, and repeats the calls that the agent may have missed.
     pub(crate) fn reconcile_listed(&mut self, state: &State, report: &Report<'_>) -> Vec<Decision> {
-        let reported = report.tasks.iter().map(|task| key_of(task)).collect();
-        let run_decisions = self.reconcile_runs(state, report, &reported);
+        // An agent reports a launch that it is still authorizing, but not yet its executor.
+        let started = report
+            .tasks
+            .iter()
+            .filter(|task| !super::is_launching(task));
+        let started = started.map(|task| key_of(task)).collect();
+        let run_decisions = self.reconcile_runs(state, report, &started);
         // Kills come first, because a terminating executor gets none, and their policies would be lost.
         let mut decisions = self.repeat_orders(report.agent, report.tasks);
         decisions.extend(run_decisions);

@@ -177,21 +177,21 @@ impl Launches {
         (run.is_away() && run.must_end).then_some(Decision::RepeatShutdown(key))
     }
 
-    /// Compares the listed executors with a report, whose tasks are `reported_tasks`.
+    /// Compares the listed executors with a report, whose tasks with a status are `started_tasks`.
     pub(super) fn reconcile_runs(
         &mut self,
         state: &State,
         report: &Report<'_>,
-        reported_tasks: &BTreeSet<TaskKey>,
+        started_tasks: &BTreeSet<TaskKey>,
     ) -> Vec<Decision> {
         let agent = report.agent;
         let reported: BTreeSet<_> = report.executors().map(|(key, _)| key).collect();
         let mut decisions = Vec::new();
         for (framework, executors) in &agent.executors {
-            // A task that the agent did report belongs to an earlier run of the executor.
+            // A reported task that has started belongs to an earlier run of the executor.
             let is_in_flight = |task: &TaskId| {
                 let key = (framework.clone(), task.clone());
-                !reported_tasks.contains(&key)
+                !started_tasks.contains(&key)
                     && listed(state, &agent.id, &key).is_some_and(is_launching)
             };
             for executor in executors.keys() {
