@@ -14,6 +14,7 @@ use simulator::{COUNTED, Outcome, Scenario, Tracing, generate, report, run};
 
 const USAGE: &str = "\
 usage: simulate seeds FIRST COUNT    run many seeds on all cores, and print failures and counts
+       simulate show SEED            print the scenario of a seed
        simulate shrink SEED|FILE     print the shortest failing scenario with its trace
        simulate trace SEED|FILE      print every message and log line of one run";
 
@@ -110,6 +111,10 @@ fn command(arguments: &[&str]) -> Result<bool, Box<dyn Error>> {
             (Ok(first), Ok(count)) if first.checked_add(count).is_some() => Ok(seeds(first, count)),
             _ => Err(USAGE.into()),
         },
+        ["show", source] => {
+            print!("{}", load(source)?);
+            Ok(true)
+        }
         ["shrink", source] => {
             let scenario = load(source)?;
             print!("{}", report(&scenario));

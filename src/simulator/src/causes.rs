@@ -34,6 +34,8 @@ pub enum Subject {
     NoExecutor(ExecutorKey),
     /// A fault of a scheduler, or of its connection to a master.
     Scheduler(Node),
+    /// A scheduler has stopped, its queue was dropped, or its connection has ended or was replaced without a session.
+    SchedulerLostMessages(Node),
     /// A scheduler has read an event long after the master queued it.
     LateReader(Node),
     /// KILL, with the framework's ID and the task's.
@@ -44,8 +46,6 @@ pub enum Subject {
     ExecutorEnded(ExecutorKey),
     /// A default executor exited after its last task.
     ExecutorRetired(ExecutorKey),
-    /// The step `repeat-exit` has told the leader that a running executor has exited.
-    ExecutorForgotten(ExecutorKey),
     /// The operator ends all tasks of an agent.
     Evacuation(usize),
     /// The operator made a call that rescinds the offers of one agent, or of any.
@@ -120,12 +120,12 @@ impl World {
                 | Subject::LaunchFailed(_)
                 | Subject::Outage(_)
                 | Subject::Disconnected(_)
-                | Subject::ExecutorForgotten(_)
                 | Subject::Oversized(_)
                 | Subject::Rescind(_) => 0,
                 Subject::ExecutorEnded(_)
                 | Subject::ExecutorRetired(_)
                 | Subject::NoExecutor(_)
+                | Subject::SchedulerLostMessages(_)
                 | Subject::Unreachable(_)
                 | Subject::Evacuation(_) => delay,
             };
@@ -138,6 +138,13 @@ impl World {
         match (from, to) {
             (Node::Master(_), other) | (other, Node::Master(_)) => self.record_fault(other, lasts),
             _ => {}
+        }
+    }
+
+    /// Does nothing unless the node is a scheduler. That may not notice the loss at once, and keep using its offers.
+    pub fn record_lost_messages(&mut self, node: Node) {
+        if matches!(node, Node::Framework(_)) {
+            self.add_cause(Subject::SchedulerLostMessages(node), self.now + AFTERMATH);
         }
     }
 

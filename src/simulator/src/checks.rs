@@ -233,7 +233,7 @@ impl World {
                     known.has_executor(
                         &container.framework.as_str().into(),
                         &container.executor.as_str().into(),
-                    ) || !self.was_forgotten(&container.key())
+                    ) || !self.was_forgotten(&container.key(), self.now)
                 })
                 .map(|container| (container.framework.as_str(), container.executor.as_str()))
                 .collect();

@@ -23,6 +23,7 @@ pub use self::faults::step_named;
 pub use self::machine::Machine;
 use self::machine::Process;
 use self::requests::Request;
+pub use self::requests::runtime_of;
 use crate::Tracing;
 use crate::executors::Caller;
 use crate::world::{Node, World};

@@ -2,10 +2,12 @@
 
 use agent_core::effect::Launch;
 use agent_core::ids::{ContainerId, ExecutorId, FrameworkId};
+use container_core::Runtime;
 use proto::mesos::CommandInfo;
 
 use crate::Tracing;
 use crate::causes::{ExecutorKey, Subject};
+use crate::containerizer::runtime_of;
 use crate::custom_executor::CustomExecutor;
 use crate::executors::HttpExecutor;
 use crate::harm::launch_of;
@@ -41,6 +43,7 @@ pub struct Container {
     pub checkpoint: bool,
     /// The agent made this executor for a command task.
     pub generated: bool,
+    pub docker: bool,
     pub program: Program,
     pub tasks: Vec<TaskProcess>,
 }
@@ -75,6 +78,7 @@ impl World {
             executor: launch.executor.clone(),
             checkpoint: launch.forked_pid_path.is_some(),
             generated: launch.config.task_info.is_some(),
+            docker: runtime_of(launch.config.container_info.as_ref()) == Runtime::Docker,
             program: Program::Absent,
             tasks: Vec::new(),
         };
@@ -177,7 +181,7 @@ impl World {
             stubborn: words.has("stubborn"),
             launch,
         });
-        self.record_start(launch);
+        self.record_start(launch, number);
         self.record_failed_update(number);
         self.record_process(number, &task, launch);
         self.require(self.volumes_are_free(agent, launch));

@@ -254,6 +254,7 @@ impl World {
         for order in orders {
             self.record_order(order);
         }
+        self.watch_forgotten_executors();
         for agent in disconnected {
             self.add_cause(Subject::Disconnected(agent), clock.at.get());
         }

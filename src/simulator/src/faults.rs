@@ -37,6 +37,7 @@ impl World {
         }
         self.note(Tracing::Summary, node, || "stops".to_owned());
         self.set_up(node, false);
+        self.record_lost_messages(node);
         self.abandon_session(node);
         self.close_connections(node, power_cut);
         let completed = self.chance(node, 0, 4) as usize - 1;

@@ -2,13 +2,25 @@
 
 use agent_core::ids::Pid;
 use agent_core::message::IncomingMessage;
+use container_core::Runtime;
 use prost::{Message as _, Name as _};
 use proto::mesos::{SlaveId, internal as m};
 
 use crate::agents::agent_pid;
-use crate::causes::{ExecutorKey, Subject};
-use crate::network::Message;
+use crate::causes::ExecutorKey;
+use crate::containerizer::runtime_of;
+use crate::network::{Message, agent_number};
 use crate::world::World;
+
+/// The subject of a `repeat-exit` step.
+pub struct ForgottenExecutor {
+    key: ExecutorKey,
+    container: usize,
+    docker: bool,
+    /// The leader has handled the exit message.
+    was_unlisted: bool,
+    listed_again_at: Option<u64>,
+}
 
 impl World {
     /// The step `repeat-exit`: the leader gets an exit message for an executor that runs.
@@ -34,19 +46,57 @@ impl World {
             name: m::ExitedExecutorMessage::full_name(),
             body: exit.encode_to_vec().into(),
         };
-        self.add_cause(Subject::ExecutorForgotten(container.key()), u64::MAX);
+        self.forgotten_executors.push(ForgottenExecutor {
+            key: container.key(),
+            docker: container.docker,
+            container: number,
+            was_unlisted: false,
+            listed_again_at: None,
+        });
         self.count("repeated exit");
         self.after(crate::world::Node::Master(master), 0, move |world| {
             world.master_receives(master, &message)
         });
     }
 
-    pub fn was_forgotten(&self, executor: &ExecutorKey) -> bool {
-        self.has_cause(
-            self.now,
-            self.now,
-            |cause| matches!(&cause.subject, Subject::ExecutorForgotten(key) if key == executor),
-        )
+    /// Whether the leader had forgotten the executor at any time from `since` on.
+    pub fn was_forgotten(&self, executor: &ExecutorKey, since: u64) -> bool {
+        self.forgotten_executors.iter().any(|forgotten| {
+            forgotten.key == *executor && forgotten.listed_again_at.is_none_or(|at| at >= since)
+        })
+    }
+
+    /// Called after each batch of a master.
+    pub fn watch_forgotten_executors(&mut self) {
+        let core = self
+            .zookeeper
+            .leader()
+            .and_then(|leader| self.masters[leader].core.as_ref());
+        let Some(core) = core else { return };
+        for forgotten in &mut self.forgotten_executors {
+            let key = &forgotten.key;
+            let listed = core
+                .state()
+                .agents
+                .values()
+                .filter(|agent| agent_number(agent.info.hostname()) == key.agent)
+                .find_map(|agent| {
+                    agent
+                        .executors
+                        .get(key.framework.as_str())?
+                        .get(key.id.as_str())
+                });
+            let Some(info) = listed else {
+                forgotten.was_unlisted = true;
+                continue;
+            };
+            let is_docker = runtime_of(info.container.as_ref()) == Runtime::Docker;
+            let is_mistaken =
+                is_docker != forgotten.docker && self.containers.contains_key(&forgotten.container);
+            if forgotten.was_unlisted && !is_mistaken {
+                forgotten.listed_again_at.get_or_insert(self.now);
+            }
+        }
     }
 
     /// Called before an agent gets a launch that asks for a new executor. Returns the launches that run in one with its ID.

@@ -4,6 +4,7 @@
 mod answers;
 
 use agent_core::message::IncomingMessage;
+use master_core::OutgoingMessage;
 use master_core::state::is_terminal;
 use proto::mesos::task_status::{Reason, Source};
 use proto::mesos::{Offer, SlaveId, TaskState, TaskStatus};
@@ -35,12 +36,15 @@ pub struct Launch {
     accepted_at: u64,
     /// The framework had seen the end of every earlier task with this ID.
     id_was_free: bool,
-    /// Whether the master asked for a new executor. Known once the launch has reached the agent.
+    /// Whether the master asked for a new executor. Known once it has sent the launch.
     new_executor: Option<bool>,
+    sent_at: Option<u64>,
     /// When it reached the agent.
     arrived_at: Option<u64>,
     /// While it ran, its agent was asked to start its executor again.
     met_wrong_guess: bool,
+    /// When it reached the agent, an executor with its ID ran with other settings.
+    met_other_settings: bool,
     docker: bool,
     started_at: Option<u64>,
     /// When a master reported it as lost because its agent disconnected.
@@ -102,15 +106,31 @@ impl World {
                 accepted_at: self.now,
                 id_was_free,
                 new_executor: None,
+                sent_at: None,
                 arrived_at: None,
                 met_wrong_guess: false,
-                docker: step.has("docker"),
+                met_other_settings: false,
+                docker: step.has("docker") && step.at(4) != "pod",
                 started_at: None,
                 disconnected_at: None,
                 killed: false,
                 ended: false,
                 reported_unreachable: false,
             });
+        }
+    }
+
+    /// Called for every message from a master.
+    pub fn record_departure(&mut self, message: &OutgoingMessage) {
+        let (tasks, new_executor) = match message {
+            OutgoingMessage::RunTask(run) => (std::slice::from_ref(&run.task), run.launch_executor),
+            OutgoingMessage::RunTaskGroup(run) => (&run.task_group.tasks[..], run.launch_executor),
+            _ => return,
+        };
+        for task in tasks {
+            let launch = &mut self.launches[launch_of(&task.name)];
+            launch.new_executor = new_executor;
+            launch.sent_at = Some(self.now);
         }
     }
 
@@ -123,7 +143,10 @@ impl World {
         };
         for task in tasks {
             let launch = &mut self.launches[launch_of(&task.name)];
-            (launch.new_executor, launch.arrived_at) = (new_executor, Some(self.now));
+            launch.arrived_at = Some(self.now);
+            launch.met_other_settings = self.containers.values().any(|container| {
+                container.docker != launch.docker && container.key() == launch.executor
+            });
         }
         if let Some(task) = tasks.first().filter(|_| new_executor == Some(true)) {
             let executor = self.launches[launch_of(&task.name)].executor.clone();
@@ -133,7 +156,14 @@ impl World {
         }
     }
 
-    pub fn record_start(&mut self, launch: usize) {
+    pub fn record_start(&mut self, launch: usize, container: usize) {
+        if self.launches[launch].docker != self.containers[&container].docker {
+            let detail = format!("{} starts in x{container}", self.launches[launch].task);
+            self.violate(
+                "a task's executor has the settings that it asked for",
+                detail,
+            );
+        }
         let launch = &mut self.launches[launch];
         if launch.started_at.replace(self.now).is_some() {
             let detail = format!("{} of {}", launch.task, launch.scheduler);
@@ -295,10 +325,13 @@ impl World {
                 && other.accepted_at <= launch.accepted_at
         });
         let run_began = starts.map(|other| other.accepted_at).max();
+        let Some((run_began, sent_at)) = run_began.zip(launch.sent_at) else {
+            return false;
+        };
         launch.new_executor == Some(false)
             && self
                 .shutdown_times(&launch.executor)
-                .any(|at| Some(at) >= run_began)
+                .any(|at| (run_began..=sent_at).contains(&at))
     }
 
     /// Only a task without `checkpoint` is given up for this.
@@ -374,10 +407,8 @@ impl World {
 
     /// The master has forgotten the executor, and that is ending or has other settings.
     fn cannot_be_adopted(&self, launch: &Launch, at: u64) -> bool {
-        let differs =
-            |other: &Launch| other.executor == launch.executor && other.docker != launch.docker;
-        self.was_forgotten(&launch.executor)
-            && (self.executor_was_ending(launch, at) || self.launches.iter().any(differs))
+        self.was_forgotten(&launch.executor, launch.accepted_at)
+            && (launch.met_other_settings || self.executor_was_ending(launch, at))
     }
 
     /// The master has allocated no resources for a new executor, so the agent cannot start one in place of the old.

@@ -287,6 +287,10 @@ impl World {
     }
 
     pub fn renew_link(&mut self, ends: Ends) {
+        let now = self.now;
+        if let Some(sender) = self.sender(ends) {
+            sender.deliveries.renewed_at.set(now);
+        }
         if let Some(open) = self.open_link(ends) {
             open.link.renew();
             open.replaced.clear();

@@ -273,6 +273,7 @@ impl World {
                 ..
             } => {
                 self.check_decorated(master, message);
+                self.record_departure(message);
                 let driver = Destination::Driver(to.clone());
                 if let Some(Effect::Send { from, to, message }) =
                     self.enqueue(master, &driver, effect)

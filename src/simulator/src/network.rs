@@ -259,6 +259,10 @@ impl World {
         connection.ignores_refusals = false;
         connection.peer = None;
         let links = std::mem::take(&mut connection.links);
+        if lost > 0 || !links.is_empty() {
+            self.record_lost_messages(from);
+            self.record_lost_messages(to);
+        }
         if !links.is_empty() {
             self.note(Tracing::Summary, from, || {
                 format!("loses its connection to {to} with {lost} packets")

@@ -144,7 +144,7 @@ impl World {
             for (number, container) in &self.containers {
                 let key = container.key();
                 // The master was told that this executor has exited.
-                if self.shuts_down(order, &key) && self.was_forgotten(&key) {
+                if self.shuts_down(order, &key) && self.was_forgotten(&key, order.at) {
                     continue;
                 }
                 let survives = order.containers.contains(number)

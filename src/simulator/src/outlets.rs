@@ -221,6 +221,7 @@ impl World {
             format!("drops the events that are queued for {node}")
         });
         self.record_fault(node, 0);
+        self.record_lost_messages(node);
         self.end_stream(master, to);
         match to {
             Destination::Stream(connection) => self.client_left(master, connection.0),

@@ -138,6 +138,7 @@ impl World {
                 }
                 driver::Effect::Callback(Callback::Reregistered(_)) => self.subscribed(node, None),
                 driver::Effect::Callback(Callback::Disconnected) => {
+                    self.record_lost_messages(node);
                     self.framework(node).disconnected()
                 }
                 driver::Effect::Callback(Callback::ResourceOffers(offers)) => {
@@ -177,6 +178,7 @@ impl World {
         if let Scheduler::Http(Some((old @ Node::Master(master), stream))) =
             std::mem::replace(&mut framework.scheduler, current)
         {
+            self.record_lost_messages(node);
             self.transmit(node, old, move |world| world.client_left(master, stream));
         }
         let Some(leader) = leader else { return };

@@ -8,6 +8,7 @@ use crate::authentication::Attempts;
 use crate::causes::Cause;
 use crate::containers::Container;
 use crate::frameworks::Framework;
+use crate::guesses::ForgottenExecutor;
 use crate::harm::Launch;
 use crate::history::History;
 use crate::masters::MasterHost;
@@ -112,6 +113,7 @@ pub struct World {
     pub causes: Vec<Cause>,
     pub launches: Vec<Launch>,
     pub orders: Vec<Order>,
+    pub forgotten_executors: Vec<ForgottenExecutor>,
     pub violation: Option<Violation>,
     pub counts: BTreeMap<&'static str, u64>,
     pub tracing: Tracing,
@@ -153,6 +155,7 @@ impl World {
             causes: Vec::new(),
             launches: Vec::new(),
             orders: Vec::new(),
+            forgotten_executors: Vec::new(),
             violation: None,
             counts: BTreeMap::new(),
             tracing,

@@ -92,7 +92,8 @@ impl World {
         let is_ambiguous = self
             .namesakes(launch)
             .any(|other| other.accepted_at > launch.accepted_at);
-        had_fault(Subject::Scheduler(launch.scheduler), self.now)
+        (had_fault(Subject::Scheduler(launch.scheduler), self.now)
+            && had_fault(Subject::SchedulerLostMessages(launch.scheduler), self.now))
             || (!leader_stayed && missed_agent)
             || (is_ambiguous && self.may_be_dropped(launch, self.now))
     }

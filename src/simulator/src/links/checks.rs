@@ -1,8 +1,9 @@
 //! The invariants of links. They use the simulator's own record of messages and processes, not the links' numbers.
 
 use std::cell::Cell;
+use std::rc::Rc;
 
-use super::{Ends, Envelope, Socket};
+use super::{Ends, Envelope, Firewall, Socket};
 use crate::world::{SECOND, World};
 
 const DISCONNECTION: &str = "another process at a peer's address is a disconnection";
@@ -34,6 +35,8 @@ pub(super) struct Deliveries {
     last_serial: Cell<u64>,
     /// The last message that was written before a replacement without a session.
     in_doubt_through: Cell<u64>,
+    /// The time of the last registration over this link.
+    pub(super) renewed_at: Cell<u64>,
 }
 
 impl World {
@@ -84,12 +87,39 @@ impl World {
             .receiver
             .get()
             .is_some_and(|life| life != fresh.accepted_by);
-        if is_successor && !self.cluster.has("anonymous") {
-            self.violate(
-                DISCONNECTION,
-                format!("{} keeps its link to {}", ends.0, ends.1),
-            );
+        if !has_session {
+            self.record_lost_messages(ends.0);
+            self.record_lost_messages(ends.1);
         }
+        if is_successor && self.cluster.has("anonymous") {
+            self.require_late_break(ends);
+        } else if is_successor {
+            self.report_kept_link(ends);
+        }
+    }
+
+    /// An anonymous successor's machine resets the old socket at its next retransmission. That must break the link, unless
+    /// the successor has registered by then.
+    fn require_late_break(&mut self, ends: Ends) {
+        let deliveries = self.sender(ends).expect("it has probed").deliveries.clone();
+        let old = self.open_link(ends).expect("it has probed").socket.clone();
+        if old.firewall.get() != Firewall::Passes {
+            return;
+        }
+        let started_at = self.process(ends.1).since;
+        let delay = self.recovers_at(ends, &old).saturating_sub(self.now) + SECOND;
+        self.after(ends.0, delay, move |world| {
+            let is_kept = world
+                .sender(ends)
+                .is_some_and(|sender| Rc::ptr_eq(&sender.deliveries, &deliveries));
+            if is_kept && deliveries.renewed_at.get() < started_at {
+                world.report_kept_link(ends);
+            }
+        });
+    }
+
+    fn report_kept_link(&mut self, (from, to): Ends) {
+        self.violate(DISCONNECTION, format!("{from} keeps its link to {to}"));
     }
 
     /// Called when a link breaks itself, which ends tasks without checkpointing.
