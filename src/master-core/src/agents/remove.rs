@@ -89,14 +89,20 @@ impl Master {
         }
         let decisions = self.launches.give_up_agent(id);
         self.apply_decisions(id, decisions);
-        if !self.state.unreachable_agents.contains_key(id) {
+        if self.state.gone_agents.contains_key(id) {
             self.launches.forget_agent(id);
+        } else if !self.state.unreachable_agents.contains_key(id) {
+            self.launches.keep_only_orders(id);
         }
         self.release_all(&agent);
         self.rescind_offers_of_agent(id);
         self.rescind_inverse_offers_of_agent(id);
         self.state.agents.remove(id);
-        self.state.removed_agents.set(id.clone(), ());
+        for (oldest, ()) in self.state.removed_agents.set(id.clone(), ()) {
+            if !self.state.agents.contains_key(&oldest) && !self.state.unreachable_agents.contains_key(&oldest) {
+                self.launches.forget_agent(&oldest);
+            }
+        }
         self.observers.remove(&agent.observer);
         self.emit(crate::effect::Effect::StopObserving(agent.observer));
         self.remove_agent_pid(&agent.pid, id);

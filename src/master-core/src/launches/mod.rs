@@ -2,7 +2,7 @@
 //!
 //! Messages name only IDs, frameworks reuse IDs, and an agent's report can be older than a launch. [`Launches`] takes
 //! calls, reports, updates and exits, and returns [`Decision`]s, which `agents/decisions.rs` carries out. It only reads the
-//! master's lists. It outlives an unreachable agent, but not the leader's term.
+//! master's lists. It outlives an unreachable or removed agent, but not the leader's term.
 //!
 //! ```text
 //! task launch    listed ──KILL, SHUTDOWN──▶ Ordered ──given up──▶ Away ──listed again──▶ Ordered
@@ -242,7 +242,9 @@ impl Launches {
     pub(crate) fn check(&self, state: &State) -> Result<(), String> {
         for (id, record) in &self.agents {
             let agent = state.agents.get(id);
-            if agent.is_none() && !state.unreachable_agents.contains_key(id) {
+            let may_return =
+                state.unreachable_agents.contains_key(id) || state.removed_agents.contains(id);
+            if agent.is_none() && !may_return {
                 return Err(format!("launches of unknown agent {id}"));
             }
             for (launch, launch_state) in &record.tasks {

@@ -174,7 +174,15 @@ impl Launches {
         decisions
     }
 
-    /// The registry lists the agent neither as registered nor as unreachable.
+    /// The agent was removed, for example for maintenance. If it has missed its shutdown, it can still return with its tasks.
+    pub(crate) fn keep_only_orders(&mut self, agent: &AgentId) {
+        if let Some(record) = self.agents.get_mut(agent) {
+            record.executors.retain(|_, run| run.must_end);
+        }
+        self.remove_if_empty(agent);
+    }
+
+    /// The agent is gone, or has been away for longer than the master remembers.
     pub(crate) fn forget_agent(&mut self, agent: &AgentId) {
         self.agents.remove(agent);
     }
