@@ -130,9 +130,7 @@ impl World {
         }
         self.record_arrival(&message.from, &decoded);
         self.watch_held_volumes(agent, &decoded);
-        if let IncomingMessage::Shutdown(shutdown) = &decoded {
-            self.agents[agent].retired |= shutdown.message().contains("gone");
-        }
+        let is_gone = matches!(&decoded, IncomingMessage::Shutdown(shutdown) if shutdown.message().contains("gone"));
         self.agent_event(
             agent,
             Event::Message {
@@ -140,6 +138,13 @@ impl World {
                 message: decoded,
             },
         );
+        // It ignores a shutdown that may be meant for its predecessor.
+        let host = &mut self.agents[agent];
+        host.retired |= is_gone
+            && host
+                .core
+                .as_ref()
+                .is_none_or(|core| core.snapshot().state == AgentState::Terminating);
     }
 
     /// Delivers the answer to an effect as a later event.
