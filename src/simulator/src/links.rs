@@ -41,6 +41,8 @@ pub struct Socket {
     firewall: Cell<Firewall>,
     /// When the oldest unacknowledged packet was lost.
     lost_at: Cell<Option<u64>>,
+    /// When it last carried an answer, or else opened.
+    answered_at: Cell<u64>,
     session: Rc<RefCell<Session>>,
     /// The receiver's count.
     position: Cell<Position>,
@@ -165,6 +167,7 @@ impl World {
             opened_at: self.now,
             firewall: Cell::new(Firewall::Passes),
             lost_at: Cell::new(None),
+            answered_at: Cell::new(self.now),
             session,
             position: Cell::new(position),
         })
@@ -263,6 +266,7 @@ impl World {
             return self.lose_packet(ends, socket);
         }
         socket.lost_at.set(None);
+        socket.answered_at.set(self.now);
         let greeting = self.greeting(ends.1, socket);
         let Some(open) = self.link_on(ends, socket) else {
             return;

@@ -22,8 +22,8 @@ const QUEUED: usize = 100;
 
 /// Longer than a subscription counts as demand.
 const QUIET_SECONDS: u64 = 75;
-/// 100 allocation intervals.
-const DEADLINE_SECONDS: u64 = 300;
+/// 500 allocation intervals, or about ten turns. On a single agent, a turn fails unless two tasks happen to end close together.
+const DEADLINE_SECONDS: u64 = 1500;
 
 /// Adds a quota limit to some generated scenarios, and the contest to a few.
 pub fn add_sharing(scenario: &mut Scenario, random: &mut Random) {

@@ -99,20 +99,19 @@ impl World {
     }
 
     /// An anonymous successor's machine resets the old socket at its next retransmission. That must break the link, unless
-    /// the successor has registered by then.
+    /// there was a registration since that socket's last answer: the sender cannot tell whether it was the successor's.
     fn require_late_break(&mut self, ends: Ends) {
         let deliveries = self.sender(ends).expect("it has probed").deliveries.clone();
         let old = self.open_link(ends).expect("it has probed").socket.clone();
         if old.firewall.get() != Firewall::Passes {
             return;
         }
-        let started_at = self.process(ends.1).since;
         let delay = self.recovers_at(ends, &old).saturating_sub(self.now) + SECOND;
         self.after(ends.0, delay, move |world| {
             let is_kept = world
                 .sender(ends)
                 .is_some_and(|sender| Rc::ptr_eq(&sender.deliveries, &deliveries));
-            if is_kept && deliveries.renewed_at.get() < started_at {
+            if is_kept && deliveries.renewed_at.get() < old.answered_at.get() {
                 world.report_kept_link(ends);
             }
         });
