@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use super::{Ends, Envelope, Firewall, Socket};
-use crate::world::{SECOND, World};
+use crate::world::{Node, SECOND, World};
 
 const DISCONNECTION: &str = "another process at a peer's address is a disconnection";
 const NO_INHERITANCE: &str = "no process gets its predecessor's messages";
@@ -103,7 +103,8 @@ impl World {
     fn require_late_break(&mut self, ends: Ends) {
         let deliveries = self.sender(ends).expect("it has probed").deliveries.clone();
         let old = self.open_link(ends).expect("it has probed").socket.clone();
-        if old.firewall.get() != Firewall::Passes {
+        // An agent or a driver learns of a new master from ZooKeeper.
+        if old.firewall.get() != Firewall::Passes || !matches!(ends.0, Node::Master(_)) {
             return;
         }
         let delay = self.recovers_at(ends, &old).saturating_sub(self.now) + SECOND;
