@@ -110,7 +110,10 @@ impl World {
                 signal,
                 ticket,
             } => {
-                self.signal_process(agent, &key.id, signal);
+                // Signal 0 only tests whether the process exists.
+                if signal != 0 {
+                    self.signal_process(agent, &key.id, signal);
+                }
                 let requests = &mut self.containerizer(agent).requests;
                 if let Some(Request::Kill(caller, _)) =
                     ticket.and_then(|ticket| requests.remove(&ticket))
