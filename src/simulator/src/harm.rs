@@ -4,6 +4,7 @@
 mod answers;
 
 use agent_core::message::IncomingMessage;
+use agent_core::state::AgentState;
 use master_core::OutgoingMessage;
 use master_core::state::is_terminal;
 use proto::mesos::task_status::{Reason, Source};
@@ -45,6 +46,8 @@ pub struct Launch {
     met_wrong_guess: bool,
     /// When it reached the agent, an executor with its ID ran with other settings.
     met_other_settings: bool,
+    /// When it reached the agent, that was waiting for the answer to a reregistration.
+    missed_report: bool,
     docker: bool,
     started_at: Option<u64>,
     /// When a master reported it as lost because its agent disconnected.
@@ -110,6 +113,7 @@ impl World {
                 arrived_at: None,
                 met_wrong_guess: false,
                 met_other_settings: false,
+                missed_report: false,
                 docker: step.has("docker") && step.at(4) != "pod",
                 started_at: None,
                 disconnected_at: None,
@@ -144,6 +148,9 @@ impl World {
         for task in tasks {
             let launch = &mut self.launches[launch_of(&task.name)];
             launch.arrived_at = Some(self.now);
+            let agent = self.agents[launch.executor.agent].core.as_ref();
+            launch.missed_report =
+                agent.is_some_and(|core| core.snapshot().state == AgentState::Disconnected);
             launch.met_other_settings = self.containers.values().any(|container| {
                 container.docker != launch.docker && container.key() == launch.executor
             });
@@ -312,7 +319,7 @@ impl World {
                     cause.subject == fault && arrival <= cause.end
                 })
         };
-        launch.arrived_at.is_some_and(is_late)
+        (launch.missed_report || launch.arrived_at.is_some_and(is_late))
             && self.was_unreachable(launch, at)
             && self.agent_is_returning(launch, at)
     }
