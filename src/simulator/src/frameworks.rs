@@ -39,7 +39,7 @@ pub struct Framework {
     /// The longest time that it holds an offer.
     think: u64,
     /// It never suppresses, and declines with the default filter.
-    polls: bool,
+    pub polls: bool,
     /// The longest time that it takes to read an event.
     pub read: u64,
     /// When it reads the next event.

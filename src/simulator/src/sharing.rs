@@ -136,6 +136,8 @@ impl World {
             },
         )?;
         self.framework(BATCH).wishes.clear();
+        // An offer to a scheduler that has just exited would break its stream ahead of its TEARDOWN.
+        self.framework(POLLER).polls = false;
         self.run_for(LONGEST_TASK_SECONDS * SECOND);
         Ok(())
     }
