@@ -169,6 +169,7 @@ def test_an_agent_that_has_shrunk_or_begun_to_flap_is_undecided(start):
     assert site.verify(0) == {} and "agents_flapping" in [one["id"] for one in site.report["other_findings"]]
 
 
+@pytest.mark.ours_only("doctor is ours")
 def test_one_restart_after_each_snapshot_is_not_flapping(start):
     site = start()
     for _ in range(3):
