@@ -113,7 +113,9 @@ mod tests {
             updated,
             ..Default::default()
         };
-        let mut tasks = vec![job(TaskState::TaskFinished, 1000.0, 1000.0 + seconds); 5];
+        let starts = [1000.0, 1001.0, 1002.0, 1003.0, 1004.0];
+        let finished = starts.map(|start| job(TaskState::TaskFinished, start, start + seconds));
+        let mut tasks = finished.to_vec();
         tasks.push(job(TaskState::TaskRunning, 2000.0, 2000.0));
         Observation {
             time: 2010.0,
