@@ -15,6 +15,7 @@ from harness.fleet import ANSIBLE, Fleet, our_packages, their_packages
 from harness.hosts import FLEET, Host
 from harness.long import long_with
 from harness.packages import PROGRAMS
+from harness.tasks import command_task
 from harness.waiting import eventually
 from harness.zookeeper import ZooKeeper, missing
 from suites.migration.support.busy_framework import BusyFramework
@@ -38,7 +39,7 @@ def packages(tmp_path_factory):
 def start(packages, daemons, tmp_path):
     """start(suffix, masters, agents): a fleet of Apache Mesos, and a framework that has a service on each agent."""
     with own_network(), contextlib.ExitStack() as stack:
-        def started(suffix, masters, agents):
+        def started(suffix, masters, agents, framework_class=BusyFramework):
             daemons(ZooKeeper(port=2181, more="clientPortAddress=0.0.0.0\n")).start()
             hosts = {}
             for name in dict.fromkeys(masters + agents):
@@ -46,7 +47,7 @@ def start(packages, daemons, tmp_path):
                 stack.callback(hosts[name].remove)
             fleet = Fleet(tmp_path, packages, suffix, [hosts[name] for name in masters], [hosts[name] for name in agents])
             fleet.start(f"zk://{GATEWAY}:2181/mesos")
-            framework = BusyFramework(fleet.leader)
+            framework = framework_class(fleet.leader)
             stack.callback(framework.stop)
             eventually(lambda: all("TASK_RUNNING" in framework.states()[f"service-{name}"] for name in agents), 600, "the services run", 1)
             return fleet, framework
@@ -93,6 +94,23 @@ def test_nine_busy_machines_are_migrated_and_rolled_back(start):
     for host in fleet.agents:
         assert states[f"service-{host.name}"][-1] == "TASK_RUNNING"
         host.run("grep -qsa '^sleep.86400' /proc/[0-9]*/cmdline")
+
+
+class FillingFramework(BusyFramework):
+    """Its service takes all CPUs of an agent."""
+
+    def tasks(self, offer):
+        cpus = sum(resource["scalar"]["value"] for resource in offer["resources"] if resource["name"] == "cpus")
+        return [command_task(f"service-{offer['hostname']}", offer, "sleep 86400", cpus)] if cpus else []
+
+
+def test_a_full_cluster_is_migrated_although_no_canary_fits(start):
+    fleet, framework = start("deb", ["master1"], ["master1"], FillingFramework)
+    output = fleet.play("migrate", mesos_canary=True)
+    assert output.count("PASSED") == 2
+    assert "The canary finished on 1" not in output
+    assert set(builds(fleet).values()) == {"ours"}
+    assert set(framework.states()["service-master1"]) == {"TASK_STARTING", "TASK_RUNNING"}
 
 
 def test_a_held_package_and_a_daemon_that_exits_stop_the_playbook_with_their_cause(start):

@@ -125,7 +125,8 @@ def test_a_slow_pull_is_reported_and_the_images_own_command_runs(tmp_path):
 @pytest.mark.parametrize("words, named", [
     ("", "COMMAND"), ("--replicas 3 -- true", "--name"), ("--name a/b -- true", "--name"), ("--name a --replicas 0 -- true", "--replicas"),
     ("--mem 1x -- true", "2GB"), ("--cpus nan -- true", "--cpus"), ("--env UNSET_HERE -- true", "NAME=VALUE"), ("--port 80:80 -- true", "$PORT"),
-    ("--health-tcp -- true", "--port"), ("--health-retries 1 -- true", "--health-cmd"), ("-o json -- true", "--output"), ("--imgae x -- true", "--image"),
+    ("--health-tcp -- true", "--port"), ("--health-retries 1 -- true", "--health-cmd"), ("-o json -- true", "--output"),
+    ("--imgae x -- true", "--image"),
     ("nginx --image nginx", "[--image IMAGE] -- COMMAND"), ("busybox -- ls", "-- COMMAND"), ("--port -e PORT=80 -- true", "--port NUMBER"),
 ])
 def test_bad_options_are_refused_by_name(tmp_path, words, named):
