@@ -33,6 +33,8 @@ USUAL_TERMS = {
     r"way back": "rollback",
     r"containers? of docker": "Docker containers",
 }
+#: The same, for words that programs still print because scripts match them.
+USUAL_TERMS_IN_PAGES = {"this build": "Mesos in Rust", "similar tasks?": "tasks of one service", "messages? in doubt": "unconfirmed messages"}
 
 
 def links(page):
@@ -50,11 +52,11 @@ def anchors(page):
     return [anchor_of(heading) for heading in headings]
 
 
-def unusual_terms(text):
+def unusual_terms(text, terms=USUAL_TERMS):
     """Code spans and blocks quote programs, so they do not count."""
     prose = re.sub(r"(?ms)^ *```.*?^ *```|`[^`]*`", "", re.sub(r"(?i)held by\s+`(compat-tests|src)/", "held by tests `", text))
     prose = " ".join(prose.split())
-    return [f"'{found[0]}': write '{usual}'" for word, usual in USUAL_TERMS.items() for found in re.finditer(rf"\b{word}\b", prose, re.I)]
+    return [f"'{found[0]}': write '{usual}'" for word, usual in terms.items() for found in re.finditer(rf"\b{word}\b", prose, re.I)]
 
 
 def test_links_lead_to_existing_files_and_headings():
@@ -108,6 +110,15 @@ def test_unusual_terms_are_found_in_prose_but_not_in_code():
 
 def test_the_manual_uses_the_usual_terms():
     assert {str(page): found for page in PAGES if (found := unusual_terms(page.read_text()))} == {}
+
+
+def test_written_pages_do_not_copy_the_jargon_of_messages():
+    written = [page for page in DOCS if page.name != "flags.md"]
+    assert {str(page): found for page in written if (found := unusual_terms(page.read_text(), USUAL_TERMS_IN_PAGES))} == {}
+
+
+def test_only_the_changelog_describes_old_releases():
+    assert [page for page in DOCS if re.search(r"(?i)\breleases? (before |up to )?0\.[1-4]\b", page.read_text())] == []
 
 
 @pytest.mark.needs(*PROGRAMS)
