@@ -7,6 +7,7 @@ import select
 import signal
 import socket
 import socketserver
+import subprocess
 import threading
 import time
 
@@ -202,6 +203,34 @@ def test_a_pause_of_a_restarted_agent_kills_no_executor(start):
     pods.agent.wait_registered()
     pods.kill("web")
     assert pods.reaches("web", "TASK_KILLED")["source"] == "SOURCE_EXECUTOR"
+
+
+@pytest.mark.ours_only("1.11.0 shuts down an executor that reregisters twice")
+def test_an_executor_that_answers_the_requests_of_two_restarts_keeps_its_task(start):
+    pods = start(executor_reregistration_timeout="15secs")
+    pods.batch.start("web", f"echo $$ >{pods.agent.directory}/web; exec sleep 1000")
+    task = hung.pid_in(pods.agent.directory / "web")
+    (executor,) = hung.freeze(pods.agent, "web")
+    for _ in range(2):
+        pods.agent.kill()
+        earlier = unread_connections(executor)
+        pods.agent.start(wait=False)
+        eventually(lambda earlier=earlier: unread_connections(executor) - earlier, 30, "the request to reconnect has arrived")
+    os.kill(executor, signal.SIGCONT)
+    pods.agent.wait_registered()
+    eventually(lambda: pods.agent.log().count("Received re-registration message") == 2, 30, "both answers have arrived")
+    pods.service("later")
+    assert pods.batch.states("web") == ["TASK_STARTING", "TASK_RUNNING"]
+    assert not hung.is_gone(task)
+
+
+def unread_connections(pid):
+    """The peers whose messages wait at the port on which this process listens."""
+    listeners = subprocess.check_output(["ss", "-Hltnp"], text=True).splitlines()
+    (address,) = [line.split()[3] for line in listeners if f"pid={pid}," in line]
+    port = address.rpartition(":")[2]
+    connections = subprocess.check_output(["ss", "-Htn", "state", "established", f"sport = :{port}"], text=True).splitlines()
+    return {peer for unread, _, _, peer in map(str.split, connections) if int(unread) > 0}
 
 
 @pytest.mark.ours_only("an in-process agent cannot be given other directories")

@@ -21,6 +21,24 @@ impl Agent {
         let framework_id = FrameworkId::from(&message.framework_id);
         let id = ExecutorId::from(&message.executor_id);
         info!(self, [id, framework_id], "Received re-registration message from executor '{id}' of framework {framework_id}");
+        // After two restarts, a slow executor also answers the request of the agent's previous process.
+        if self.state == AgentState::Recovering && !self.containers_recovered {
+            info!(self, [id], "Ignoring re-registration of executor '{id}' until its container is recovered");
+            return;
+        }
+        if let Some(executor) = self.executor(&framework_id, &id)
+            && executor.state == ExecutorState::Running
+            && matches!(&executor.connection, Connection::Libprocess(pid) if pid == from)
+        {
+            warning!(self, [id], "Ignoring re-registration of executor '{id}': already registered");
+            // It has replaced its connection again, which can lose updates.
+            for update in message.updates {
+                if executor.launched_tasks.contains_key(&TaskId::from(&update.status.task_id)) {
+                    self.status_update(update, UpdateSource::Libprocess(from.clone()));
+                }
+            }
+            return;
+        }
         let framework = self.framework(&framework_id);
         let obstacle = match (&framework, self.state) {
             (_, AgentState::Terminating) => Some("the agent is terminating"),

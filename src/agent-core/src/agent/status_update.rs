@@ -21,7 +21,7 @@ use super::{Agent, Continuation};
 use crate::agent::records::STREAMS;
 use crate::effect::{Effect, RunPath, Write};
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, SlaveId, TaskId, Ticket, Uuid};
-use crate::state::{AgentState, Executor, FrameworkState, PendingStatus};
+use crate::state::{AgentState, Executor, ExecutorState, FrameworkState, PendingStatus};
 use crate::status_updates::Accepted;
 use crate::task::is_terminal;
 
@@ -61,6 +61,12 @@ fn failed_by_sigkill(status: &mesos::TaskStatus) -> bool {
     names_sigkill && status.state == TaskState::TaskFailed as i32 && status.reason.is_none()
 }
 
+fn is_pending(executor: &Executor, update: &StatusUpdate) -> bool {
+    let uuid = update.uuid.as_deref().and_then(Uuid::from_bytes);
+    let statuses = executor.pending_statuses.get(&TaskId::from(&update.status.task_id));
+    statuses.into_iter().flatten().any(|pending| Some(pending.uuid) == uuid)
+}
+
 impl Agent {
     pub(super) fn status_update_message(&mut self, message: StatusUpdateMessage) {
         // Without a pid the sender counts as the agent and is not told, as in upstream.
@@ -68,8 +74,22 @@ impl Agent {
         if let Some(executor) = pid.as_ref().and_then(|pid| self.abandoned_executor_at(pid)) {
             return self.discard_update(&executor, message.update);
         }
+        if pid.is_some() && self.precedes_reregistration(&message.update) {
+            info!(self, [message.update], "Ignoring status update {} until its executor has reregistered", words::update(&message.update));
+            return;
+        }
         let source = pid.map_or(UpdateSource::Agent, UpdateSource::Libprocess);
         self.status_update(message.update, source);
+    }
+
+    /// Such an update could overtake one that was lost in the restart, and the reregistration repeats both in order.
+    /// A terminal update cannot wait, because its executor may exit.
+    fn precedes_reregistration(&self, update: &StatusUpdate) -> bool {
+        if self.state != AgentState::Recovering || is_terminal(update.status.state) {
+            return false;
+        }
+        let executor = self.executor_of_task(&FrameworkId::from(&update.framework_id), &TaskId::from(&update.status.task_id));
+        executor.is_some_and(|executor| executor.state == ExecutorState::Registering)
     }
 
     pub(super) fn status_update(&mut self, mut update: StatusUpdate, source: UpdateSource) {
@@ -118,6 +138,10 @@ impl Agent {
             return;
         }
         self.metrics.valid_status_updates += 1;
+        // A copy would be acknowledged before the original is stored, and the executor would exit.
+        if is_terminal(update.status.state) && is_pending(&executor, &update) {
+            return;
+        }
         self.add_pending_status(&framework_id, &executor.id, &task, &update);
         let state = update.status.state;
         let lost = state == TaskState::TaskDropped as i32 || state == TaskState::TaskLost as i32;
@@ -406,9 +430,7 @@ impl Agent {
         let framework = FrameworkId::from(&update.framework_id);
         let task = TaskId::from(&update.status.task_id);
         let uuid = update.uuid.as_deref().and_then(Uuid::from_bytes);
-        let holds_it = |executor: &Arc<Executor>| {
-            executor.pending_statuses.get(&task).into_iter().flatten().any(|pending| Some(pending.uuid) == uuid)
-        };
+        let holds_it = |executor: &Arc<Executor>| is_pending(executor, update);
         // The task may have been completed meanwhile. A status that stayed would block the end of the next task with its ID.
         let any_holder = || self.frameworks.get(&framework)?.executors.values().find(|executor| holds_it(executor)).cloned();
         let holder = self.executor_of_task(&framework, &task).filter(holds_it).or_else(any_holder);

@@ -18,11 +18,13 @@ use crate::world::{self, World};
 pub struct Script {
     world: World,
     frameworks: BTreeMap<String, (mesos::FrameworkInfo, Option<String>)>,
+    /// Every update of a v0 executor, including the lost ones.
+    sent_updates: Vec<m::StatusUpdate>,
 }
 
 impl Default for Script {
     fn default() -> Self {
-        Self { world: World::new(world::config()), frameworks: BTreeMap::new() }
+        Self { world: World::new(world::config()), frameworks: BTreeMap::new(), sent_updates: Vec::new() }
     }
 }
 
@@ -209,7 +211,7 @@ impl Script {
         Ok(())
     }
 
-    /// What executors say: `register F e pid`, `reregister F e pid task...`, `update F task state uuid pid`,
+    /// What executors say: `register F e pid`, `reregister F e pid task... [replay=all]`, `update F task state uuid pid|lost`,
     /// `call subscribe|update|message|heartbeat F e [task state uuid]`.
     fn executor(&mut self, line: &Line<'_>) -> Result<(), String> {
         let id = |at: usize| line.word(at).map(str::to_owned);
@@ -228,7 +230,7 @@ impl Script {
                     framework_id: framework_id(1)?,
                     executor_id: executor_id(2)?,
                     tasks: tasks?,
-                    updates: Vec::new(),
+                    updates: if line.option("replay").is_some() { self.sent_updates.clone() } else { Vec::new() },
                 };
                 self.message(line.word(3)?, message);
             }
@@ -241,6 +243,10 @@ impl Script {
                     status,
                     ..m::StatusUpdate::default()
                 };
+                self.sent_updates.push(update.clone());
+                if line.has("lost") {
+                    return Ok(());
+                }
                 let pid = line.word(5)?;
                 self.message(pid, m::StatusUpdateMessage { update, pid: Some(pid.to_owned()) });
             }
