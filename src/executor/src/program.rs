@@ -57,7 +57,8 @@ fn set_up_logging(flags: &LoggingFlags) -> Result<(), Failed> {
 /// A session with the agent that started this executor.
 pub fn session(environment: &Environment) -> Result<Session, Failed> {
     let uuids = UuidSource::random().map_err(|error| Failed(format!("Failed to read random numbers: {error}")))?;
-    Ok(Session::new(&environment.framework_id, &environment.executor_id, uuids))
+    let recovery_timeout = environment.recovery_timeout.map(|timeout| timeout.to_std()).unwrap_or_default();
+    Ok(Session::new(&environment.framework_id, &environment.executor_id, uuids).with_recovery_timeout(recovery_timeout))
 }
 
 /// The time of an input that comes now.

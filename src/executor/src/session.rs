@@ -30,6 +30,9 @@ pub struct Session {
     connection: Connection,
     shutting_down: bool,
     unacknowledged: Vec<TaskStatus>,
+    last_update: Option<Instant>,
+    /// Zero without checkpointing.
+    recovery_timeout: Duration,
 }
 
 impl Session {
@@ -42,7 +45,13 @@ impl Session {
             connection: Connection::Disconnected,
             shutting_down: false,
             unacknowledged: Vec::new(),
+            last_update: None,
+            recovery_timeout: Duration::ZERO,
         }
+    }
+
+    pub(crate) fn with_recovery_timeout(self, recovery_timeout: Duration) -> Session {
+        Session { recovery_timeout, ..self }
     }
 
     /// When SUBSCRIBE is due again.
@@ -77,9 +86,10 @@ impl Session {
         self.shutting_down
     }
 
-    /// Whether the agent is away and may return. An executor that exited now would lose its last statuses.
-    pub(crate) fn expects_agent(&self) -> bool {
-        !self.is_subscribed() && !self.shutting_down
+    /// Whether the agent is away or hangs, and may be restarted. An executor that exited now would lose its last statuses.
+    pub(crate) fn expects_agent(&self, now: Now) -> bool {
+        let may_recover = self.last_update.is_some_and(|sent| now.instant.duration_since(sent) < self.recovery_timeout);
+        (may_recover || !self.is_subscribed()) && !self.shutting_down
     }
 
     /// SUBSCRIBE, with what the agent may not know: `unacknowledged_tasks` and all statuses without acknowledgement.
@@ -106,6 +116,7 @@ impl Session {
     pub fn update(&mut self, now: Now, status: &mut TaskStatus) -> Call {
         status.uuid = Some(self.next_uuid());
         status.timestamp = Some(now.unix);
+        self.last_update = Some(now.instant);
         self.unacknowledged.push(status.clone());
         Call { update: Some(call::Update { status: status.clone() }), ..self.call(call::Type::Update) }
     }

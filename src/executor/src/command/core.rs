@@ -312,7 +312,7 @@ impl CommandExecutor {
             ));
             self.effects.push(Effect::Kill(pid));
         }
-        if over(self.give_up) && self.session.expects_agent() {
+        if over(self.give_up) && self.session.expects_agent(now) {
             self.give_up = Some(now.instant + ending::ACKNOWLEDGEMENT_TIMEOUT.to_std());
         } else if over(self.give_up) {
             self.give_up = None;

@@ -420,7 +420,7 @@ impl DefaultExecutor {
             self.took_too_long(now, &task);
         }
         if over(self.give_up) {
-            self.give_up = self.session.expects_agent().then(|| now.instant + ACKNOWLEDGEMENT_TIMEOUT.to_std());
+            self.give_up = self.session.expects_agent(now).then(|| now.instant + ACKNOWLEDGEMENT_TIMEOUT.to_std());
             self.effects.extend(self.give_up.is_none().then_some(Effect::Exit));
         }
     }

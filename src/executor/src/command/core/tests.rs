@@ -283,6 +283,18 @@ fn a_last_status_that_nobody_acknowledges_is_given_up_after_a_minute() {
 }
 
 #[test]
+fn the_last_status_waits_for_a_hung_agent_until_the_recovery_timeout() {
+    let mut h = Harness::running("");
+    h.executor.session = h.executor.session.with_recovery_timeout(Std::from_secs(900));
+    h.input(Input::Reaped(EXITED));
+    h.trace();
+    h.advance(899);
+    assert_eq!(h.trace(), [""; 0]);
+    h.advance(1);
+    assert_eq!(h.trace(), ["exit 1"]);
+}
+
+#[test]
 fn the_last_status_waits_for_an_agent_that_is_down() {
     let mut h = Harness::running("");
     h.input(Input::Disconnected);

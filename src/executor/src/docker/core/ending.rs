@@ -223,7 +223,7 @@ impl DockerExecutor {
             let (state, reason) = self.final_state(false);
             self.terminated(now, state, reason, "Failed to get exit status of container".to_owned());
         }
-        if over(self.give_up) && self.session.expects_agent() {
+        if over(self.give_up) && self.session.expects_agent(now) {
             self.give_up = Some(now.instant + ACKNOWLEDGEMENT_TIMEOUT.to_std());
         } else if over(self.give_up) {
             self.give_up = None;
