@@ -340,6 +340,7 @@ impl Link {
         self.stall = None;
         self.opening_probe = None;
         self.is_identifying = false;
+        self.unanswered.make_superseded_updates_obsolete();
         Replacement {
             messages: self.unanswered.retain(Resend::allows_copy),
             // The old socket may still deliver its messages. And a successor that has registered gets new tasks,

@@ -1,5 +1,11 @@
 //! What may happen to a message in doubt if its receiver cannot recognize a copy.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use proto::Fields;
+use proto::numbers::mesos::internal::{status_update, status_update_message};
+use proto::numbers::mesos::task_status;
+
 /// Ordered by how much a message restricts the replacement of its connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Resend {
@@ -7,7 +13,10 @@ pub enum Resend {
     Harmless,
     /// Recipients expect a copy, but not after later messages.
     InOrder,
-    /// A later registration makes up for its loss.
+    /// The same, and a later message about the task with this hash supersedes it. An agent sends a task's next update
+    /// only after an acknowledgement, and a copy of an acknowledged one would show an ended task as running.
+    LatestOfTask(u64),
+    /// A later registration or update makes up for its loss.
     Obsolete,
     /// A duplicate does less harm than a loss. TCP gets its chance first.
     IfDead,
@@ -34,6 +43,9 @@ impl Resend {
             | "RescindResourceOfferMessage" => Self::Harmless,
             // The master's own updates have no UUID by which a scheduler could recognize a copy.
             "StatusUpdateMessage" if sender == "master" => Self::IfDead,
+            "StatusUpdateMessage" if sender.starts_with("slave") => {
+                task_hash(body).map_or(Self::InOrder, Self::LatestOfTask)
+            }
             "StatusUpdateMessage" => Self::InOrder,
             // A copy would be taken for the exit of the executor's next run.
             "ExitedExecutorMessage" if sender == "master" => Self::DropIfDead,
@@ -58,6 +70,20 @@ impl Resend {
     }
 
     pub(super) fn allows_copy(self) -> bool {
-        matches!(self, Self::Harmless | Self::InOrder | Self::IfDead)
+        matches!(
+            self,
+            Self::Harmless | Self::InOrder | Self::LatestOfTask(_) | Self::IfDead
+        )
     }
+}
+
+/// Identifies the task of a `StatusUpdateMessage`. A collision only delays an update until the agent's next retry.
+fn task_hash(body: &[u8]) -> Option<u64> {
+    let mut update = Fields::new(body).message(status_update_message::UPDATE)?;
+    let framework_id = update.bytes(status_update::FRAMEWORK_ID)?;
+    let mut status = update.message(status_update::STATUS)?;
+    let task_id = status.bytes(task_status::TASK_ID)?;
+    let mut hasher = DefaultHasher::new();
+    (framework_id, task_id).hash(&mut hasher);
+    Some(hasher.finish())
 }

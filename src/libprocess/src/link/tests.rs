@@ -158,6 +158,14 @@ fn an_old_socket_is_watched_only_if_its_late_messages_and_its_reset_do_no_harm()
 }
 
 #[test]
+fn an_anonymous_peer_gets_only_the_latest_update_of_each_task_again() {
+    let updates = [1, 2, 1].map(Resend::LatestOfTask);
+    let mut link = stalled(None, &updates);
+    let replacement = probe(&mut link, 2, None).unwrap().unwrap();
+    assert_eq!(replacement.messages, [(1, false), (1, true), (1, true)]);
+}
+
+#[test]
 fn an_anonymous_peer_never_gets_a_second_exit_or_launch() {
     let exit = Resend::of("slave(1)", "mesos.internal.ExitedExecutorMessage", &[]);
     let mut link = stalled(None, &[Resend::InOrder, exit]);

@@ -1,6 +1,6 @@
 //! The messages of a link that may not have arrived.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use super::Resend;
 
@@ -78,6 +78,18 @@ impl Unanswered {
         for message in &mut self.kept {
             if message.rule != Resend::Never {
                 message.rule = message.rule.min(Resend::Obsolete);
+            }
+        }
+    }
+
+    /// Leaves only the latest update of each task to be sent again.
+    pub(super) fn make_superseded_updates_obsolete(&mut self) {
+        let mut tasks = BTreeSet::new();
+        for message in self.kept.iter_mut().rev() {
+            if let Resend::LatestOfTask(task) = message.rule
+                && !tasks.insert(task)
+            {
+                message.rule = Resend::Obsolete;
             }
         }
     }
