@@ -85,3 +85,29 @@ fn a_silent_reboot_disconnects_an_agent_that_cannot_register() {
         );
     }
 }
+
+#[test]
+fn an_acknowledged_update_does_not_make_an_ended_task_a_stray() {
+    let outcome = passing(
+        "cluster seed=59810 agents=1 latency=10 cleanup=3000 anonymous
+         framework f0 v0 role=a checkpoint
+         418 launch f0 a0 t1 command runs=318
+         1242 forget a0 leader answers",
+    );
+    assert_eq!(outcome.counts["replaced connection"], 1);
+    assert!(!outcome.counts.contains_key("TASK_LOST"));
+}
+
+#[test]
+fn a_new_agent_does_not_inherit_the_id_of_a_delayed_reregistration() {
+    passing(
+        "cluster seed=33844 agents=3 cost=300000
+         framework f0 v0 role=a
+         15086 launch f0 a2 t0 custom executor=1 again=1
+         32123 busy leader for=27275
+         39635 crash a2 for=1601
+         43213 busy leader for=15000 after=13
+         43336 reboot a2 for=22333 empty
+         65669 partition a2 leader for=20000",
+    );
+}

@@ -57,12 +57,14 @@ impl Master {
         let other = self
             .agent(id)
             .filter(|agent| agent.connected && agent.resource_version.as_ref() != version);
+        // An agent that has reregistered already had its ID.
+        let has_reregistered = other.is_some_and(|agent| agent.reregistered_time.is_some());
         let observer = other
             .map(|agent| agent.observer)
             .and_then(|observer| self.observers.get_mut(&observer));
         let succession = observer
             .map(|observer| &mut observer.succession)
-            .filter(|succession| succession.has_ponged);
+            .filter(|succession| succession.has_ponged || has_reregistered);
         let (Some(succession), Some(version)) = (succession, version) else {
             return false;
         };
