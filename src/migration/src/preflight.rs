@@ -36,7 +36,7 @@ const USAGE: &str = "\
 Usage: mesos-preflight [-o json] [--rollback-to=RELEASE] PID
        mesos-preflight [-o json] [--rollback-to=RELEASE] master|agent [FLAGS]
 
-Checks whether this build's mesos-master or mesos-agent would start on this machine. Changes nothing.
+Checks whether this release's mesos-master or mesos-agent would start on this machine. Changes nothing.
 
 With a PID, uses the flags, environment and working directory of that running master or agent.
 If mesos-init-wrapper started it, uses the current settings under /etc, and names those that differ.
@@ -47,7 +47,7 @@ For an agent, it names the tasks that the restart would end. Tasks of frameworks
 With -o json or --output=json, it prints one JSON object.
 
 With --rollback-to, such as --rollback-to=1.7, it also reports what keeps that release of Apache Mesos (1.4 to 1.11)
-or of Mesos in Rust (0.1 to 0.5) from taking over from this build. The rules are those of its last patch release.
+or of Mesos in Rust (0.1 to 0.5) from taking over from this release. The rules are those of its last patch release.
 
 Exit status: 0 if it would start, 1 if there are problems, 2 if the check could not be run.
 ";

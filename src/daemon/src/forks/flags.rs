@@ -40,7 +40,7 @@ const fn port_mapping(name: &'static str, default: Option<&'static str>) -> Fork
         fork: Fork::Mesos112,
         default,
         feature: "rate limits and statistics of the isolator network/port_mapping",
-        remedy: "Remove it. This build lacks that isolator: use network/cni with the CNI plugin bandwidth",
+        remedy: "Remove it. Mesos in Rust lacks that isolator: use network/cni with the CNI plugin bandwidth",
     }
 }
 
@@ -50,7 +50,7 @@ const fn cgroups_v2(name: &'static str) -> ForkFlag {
         fork: Fork::Clusterd,
         default: Some("false"),
         feature: "the switch for cgroups v2 in releases 0.4.0 and 0.5.0",
-        remedy: "Remove it. This build detects cgroups v2",
+        remedy: "Remove it. Mesos in Rust detects cgroups v2",
     }
 }
 
@@ -60,7 +60,7 @@ const fn agent_order(name: &'static str, default: &'static str) -> ForkFlag {
         fork: Fork::Criteo,
         default: Some(default),
         feature: "the order in which agents are offered",
-        remedy: "Remove it. This build does not sort agents: let frameworks choose among their offers",
+        remedy: "Remove it. Mesos in Rust does not sort agents: let frameworks choose among their offers",
     }
 }
 
@@ -89,14 +89,14 @@ pub const FLAGS: &[ForkFlag] = &[
         fork: Fork::Mesos112,
         default: Some("10MB"),
         feature: "the gap between soft and hard XFS quota",
-        remedy: "Remove it. This build sets XFS quota as Mesos 1.11.0 does",
+        remedy: "Remove it. Mesos in Rust sets XFS quota as Mesos 1.11.0 does",
     },
     ForkFlag {
         name: "http_cors_allowed_origins",
         fork: Fork::Clusterd,
         default: None,
         feature: "CORS headers for browsers",
-        remedy: "Remove it. The web UI of this build does not need it; for other pages, add the headers in a reverse proxy",
+        remedy: "Remove it. The web UI of Mesos in Rust does not need it; for other pages, add the headers in a reverse proxy",
     },
     ForkFlag {
         name: "default_ipc_mode",
@@ -133,6 +133,6 @@ pub const FLAGS: &[ForkFlag] = &[
         fork: Fork::Criteo,
         default: Some("false"),
         feature: "sorting roles once per allocation",
-        remedy: "Remove it. This build keeps roles sorted during an allocation",
+        remedy: "Remove it. Mesos in Rust keeps roles sorted during an allocation",
     },
 ];

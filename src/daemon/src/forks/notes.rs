@@ -40,7 +40,7 @@ const NOTES: &[Note] = &[
         daemon: Daemon::Agent,
         needs: &["network_cni_config_dir", "network_cni_plugins_dir"],
         feature: "attaches Docker tasks to CNI networks",
-        remedy: "So does this build, with --docker_cni=true. Running tasks keep their network, but new ones that need it fail \
+        remedy: "So does Mesos in Rust, with --docker_cni=true. Running tasks keep their network, but new ones that need it fail \
                  between the installation of the package and the agent's restart",
     },
     Note {
@@ -48,28 +48,28 @@ const NOTES: &[Note] = &[
         daemon: Daemon::Agent,
         needs: &[],
         feature: "has the agent calls READ_LOG and UPDATE_CONTAINER_MEMORY_LIMIT in its latest builds",
-        remedy: "This build rejects them: use `mesos task logs` or READ_FILE, and relaunch a task to change its memory limit",
+        remedy: "Mesos in Rust rejects them: use `mesos task logs` or READ_FILE, and relaunch a task to change its memory limit",
     },
     Note {
         fork: Fork::Clusterd,
         daemon: Daemon::Master,
         needs: &[],
         feature: "has the operator call READ_LOG in its latest builds",
-        remedy: "This build rejects it: use READ_FILE with the path /master/log",
+        remedy: "Mesos in Rust rejects it: use READ_FILE with the path /master/log",
     },
     Note {
         fork: Fork::Mesos112,
         daemon: Daemon::Agent,
         needs: &[],
         feature: "filters /containers by framework_id and executor_id",
-        remedy: "This build ignores these parameters: filter the response in the client",
+        remedy: "Mesos in Rust ignores these parameters: filter the response in the client",
     },
     Note {
         fork: Fork::Mesos112,
         daemon: Daemon::Agent,
         needs: &[],
         feature: "reports kernel memory, network rates and ephemeral ports (fields 46 to 55 of ResourceStatistics)",
-        remedy: "This build does not: remove mem_kmem_*, net_*_limit, net_*_burst_size, net_rate_statistics and \
+        remedy: "Mesos in Rust does not: remove mem_kmem_*, net_*_limit, net_*_burst_size, net_rate_statistics and \
                  net_ephemeral_ports from dashboards and alerts",
     },
     Note {
@@ -77,14 +77,14 @@ const NOTES: &[Note] = &[
         daemon: Daemon::Agent,
         needs: &[],
         feature: "has its own layout of cgroups v2, and records GPUs in device_manager/device.state",
-        remedy: "This build takes over such containers, but does not create them: on cgroups v2, drain the agent before a rollback",
+        remedy: "Mesos in Rust takes over such containers, but does not create them: on cgroups v2, drain the agent before a rollback",
     },
     Note {
         fork: Fork::Dcos,
         daemon: Daemon::Master,
         needs: &[],
         feature: "withholds reservations with the label framework_id or marathon_framework_id from other frameworks",
-        remedy: "This build offers them to the whole role: give each framework that reserves resources its own role first",
+        remedy: "Mesos in Rust offers them to the whole role: give each framework that reserves resources its own role first",
     },
 ];
 

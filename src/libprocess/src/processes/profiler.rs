@@ -15,7 +15,7 @@ pub(super) fn install(node: &Node, realm: Option<String>) {
     let endpoint = |summary: &str| {
         let endpoint = Endpoint::new(|_| async { Response::bad_request(DISABLED) });
         let help = HelpText::new(summary)
-            .description("This build has no such profiler; every request is answered with an error.")
+            .description("Mesos in Rust has no such profiler; every request is answered with an error.")
             .authenticated();
         match &realm {
             Some(realm) => endpoint.help(help).realm(realm.clone()),

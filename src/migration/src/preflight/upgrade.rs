@@ -146,7 +146,7 @@ pub(super) async fn check_masters(place: &str, leader: Option<peers::Master>, re
     for master in leader.into_iter().chain(peers::candidates(place).await) {
         let reason = match Release::of(&master.version) {
             Some(Release::Apache(5..=7)) => {
-                ". That master aborts at the first reservation on an agent of this build"
+                ". That master aborts at the first reservation on an agent of Mesos in Rust"
             }
             Some(release) if release < Release::CURRENT => "",
             _ => continue,

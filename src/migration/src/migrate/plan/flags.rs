@@ -97,7 +97,7 @@ impl<F: FlagSet + Clone> Rules<F> {
                     Some(_) if forks::is_default(shown, value) => {}
                     Some(_) => arguments.push(format!("--{shown}=")),
                     None => findings.push(Finding::not_checked(format!(
-                        "--{shown}: this build lacks the flag, and /flags does not show whether it was set. If it was, remove it"
+                        "--{shown}: Mesos in Rust lacks the flag, and /flags does not show whether it was set. If it was, remove it"
                     ))),
                 }
                 continue;
