@@ -105,11 +105,16 @@ DIFFERENCES = {
     ("docker", "missing program without a shell"): {"message": f"{code(127)}: .*/no/program.*"},
 }
 
+LATE_MEMORY_EVENT = "1.11.0 omits the reason if the executor reports the exit before the kernel's event is handled"
+
 #: Where an agent of Apache Mesos 1.11.0 does not keep the contract.
 OURS_ONLY = {
     ("pod", "kill of a wrapper that exits"): "1.11.0 destroys the container when its command exits",
     ("pod", "kill with a daemon"): "1.11.0 destroys the container when its command exits",
     ("pod", "download fails"): "1.11.0 reports the kill of the launcher",
+    ("command", "out of memory"): LATE_MEMORY_EVENT,
+    ("image", "out of memory"): LATE_MEMORY_EVENT,
+    ("pod", "out of memory"): LATE_MEMORY_EVENT,
 }
 
 
