@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Makes an OCI image of the Debian package, as an archive that `docker load` takes. Needs root, and no docker daemon.
 
-    image.py PACKAGE ARCHIVE
+    image.py PACKAGE ARCHIVE [SYSTEM]     SYSTEM is a directory from base-system; the default has this machine's release
 """
 
 import datetime
@@ -22,9 +22,11 @@ def run(*command: str | pathlib.Path) -> str:
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
 
 
-def install(package: str, root: pathlib.Path) -> None:
-    run("cp", "-a", run(pathlib.Path(__file__).with_name("base-system")), root)
+def install(package: str, system: str, root: pathlib.Path) -> None:
+    run("cp", "-a", system, root)
     run("dpkg", f"--root={root}", "--log=/dev/null", "--force-unsafe-io", "--install", package)
+    if (root / "usr/bin/docker").exists():
+        return
     if docker := shutil.which("docker"):
         shutil.copy(docker, root / "usr/bin")
         for notice in pathlib.Path("/usr/share/doc").glob("docker*/copyright"):
@@ -69,12 +71,13 @@ def lay_out(root: pathlib.Path, architecture: str, layout: pathlib.Path) -> None
 
 
 def main() -> None:
-    if len(sys.argv) != 3:
+    if len(sys.argv) not in (3, 4):
         sys.exit(__doc__)
-    package, archive = sys.argv[1:]
+    package, archive = sys.argv[1:3]
+    system = sys.argv[3] if sys.argv[3:] else run(pathlib.Path(__file__).with_name("base-system"))
     with tempfile.TemporaryDirectory() as scratch:
         root, layout = pathlib.Path(scratch, "root"), pathlib.Path(scratch, "layout")
-        install(package, root)
+        install(package, system, root)
         lay_out(root, run("dpkg-deb", "--field", package, "Architecture"), layout)
         run("tar", "-C", layout, "-cf", archive, *sorted(path.name for path in layout.iterdir()))
 

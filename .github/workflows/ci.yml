@@ -1,0 +1,51 @@
+# Runs .ci/run. The variable CI_RUNNER selects another runner, which must be disposable: the tests run as root.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  test:
+    runs-on: ${{ vars.CI_RUNNER || 'ubuntu-24.04' }}
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Tests read earlier releases from the history.
+          fetch-depth: 0
+          persist-credentials: false
+
+      - name: Free disk space
+        if: runner.environment == 'github-hosted'
+        run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
+
+      - name: Install Rust, and micromamba for the Python 2.7 of Apache Mesos
+        run: |
+          rustup toolchain install 1.95 --profile=default --no-self-update
+          rustup default 1.95
+          micromamba=$(scripts/packaging/micromamba)
+          dirname "$micromamba" >>"$GITHUB_PATH"
+
+      - name: Test
+        run: |
+          # Tasks of other users run programs from the checkout.
+          chmod o+x "$HOME"
+          sudo env "PATH=$PATH" "RUSTUP_HOME=$(rustup show home)" CARGO_INCREMENTAL=0 .ci/run
+
+      - uses: actions/upload-artifact@v6
+        if: failure()
+        with:
+          name: test-logs
+          include-hidden-files: true
+          path: |
+            .cache/test*/*.log
+            .cache/test*/*/report.txt
