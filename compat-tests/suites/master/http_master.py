@@ -378,7 +378,8 @@ def answer(master, method, path, headers, body):
         return connection.head()
 
 
-BY_SETTINGS = ("files/debug", "logging/toggle", "profiler", "profiler stopped", "memory profiler", "flags by POST", "api UPDATE_QUOTA with an empty one")
+BY_SETTINGS = ("files/debug", "logging/toggle", "profiler", "profiler stopped", "memory profiler", "flags by POST", "api UPDATE_QUOTA with an empty one",
+               "DELETE /quota/nobody with no quota")
 by_settings = pytest.mark.not_guest("depends on the master's settings, or might change them")
 
 
