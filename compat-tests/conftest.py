@@ -4,6 +4,7 @@ import os
 import pathlib
 import signal
 import sys
+import time
 
 import pytest
 
@@ -13,7 +14,7 @@ from harness import cluster as clusters, deaths, golden as golden_facts, guest, 
 from harness.own_cluster import OwnCluster  # noqa: E402
 from harness.sim_agent import SimAgent  # noqa: E402
 from harness.v1_scheduler import V1Scheduler  # noqa: E402
-from kit import masters, restrictions  # noqa: E402
+from kit import masters, restrictions, task_stderr  # noqa: E402
 from report import shares  # noqa: E402
 
 # A cluster that somebody else runs cannot give a test these fixtures.
@@ -22,6 +23,8 @@ NOT_FOR_GUESTS = {"agents": "registers simulated agents, which other frameworks 
                   "own_master": "starts masters of its own", "daemons": "starts daemons of its own"}
 # Seconds for a case with its fixtures. Long runs, soak runs and the qemu guest have no deadline.
 DEADLINE = 0 if any(map(os.environ.get, ["COMPAT_LONG", "COMPAT_CHAOS_RESTARTS", "COMPAT_CROWD_SECONDS", "COMPAT_LOAD_SECONDS", "COMPAT_FULL_SIZE", "COMPAT_DISPOSABLE_MACHINE"])) else 900
+STARTED_AT = pytest.StashKey[float]()
+DAEMONS = pytest.StashKey[list]()
 
 
 def pytest_addoption(parser):
@@ -85,6 +88,7 @@ def why_not_as_guest(item):
 
 
 def pytest_runtest_setup(item):
+    item.stash[STARTED_AT] = time.time()
     target = item.config.getoption("--target")
     if is_guest(item.config) and (reason := why_not_as_guest(item)):
         pytest.skip(reason)
@@ -115,7 +119,18 @@ def pytest_runtest_makereport(item, call):
     if report.failed and is_guest(item.config) and (trouble := masters.trouble(item.config.getoption("--target"))):
         report.outcome, report.longrepr = "skipped", (str(item.path), 0, f"{masters.STOPPED}{trouble}, during {item.name}")
         item.session.shouldstop = trouble
+    if report.failed and STARTED_AT in item.stash and (is_guest(item.config) or "COMPAT_FORK" in os.environ):
+        report.task_stderr = [text for address in masters_of(item) for text in task_stderr.of_failed_tasks(address, item.stash[STARTED_AT])]
     return report
+
+
+def masters_of(item: pytest.Function) -> set[str]:
+    """The addresses of the masters on which the case may have run real tasks."""
+    if is_guest(item.config):
+        return {item.config.getoption("--target")} if "cluster" in item.fixturenames else set()
+    fixtures = list((item.funcargs or {}).values())
+    candidates = [*fixtures, *(getattr(fixture, "master", None) for fixture in fixtures), *item.stash.get(DAEMONS, [])]
+    return {daemon.address for daemon in candidates if isinstance(daemon, (clusters.OurMaster, clusters.OracleMaster)) and daemon.alive()}
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -233,6 +248,7 @@ def own_master(request, target):
 
     def start(**flags):
         started.append(clusters.start_master(target, **flags))
+        request.node.stash.setdefault(DAEMONS, []).append(started[-1])
         return started[-1]
     yield start
     for daemon in started:
@@ -246,6 +262,7 @@ def daemons(request):
 
     def take(daemon):
         started.append(daemon)
+        request.node.stash.setdefault(DAEMONS, []).append(daemon)
         return daemon
     yield take
     for daemon in reversed(started):

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from . import identity
 from .batch import Json
 from .tasks import command_task
 from .v1_tasks import MULTI, NO_FILTER
@@ -9,7 +10,7 @@ from .waiting import eventually
 
 
 def start(v1: Any, **more: Any) -> Any:
-    return v1(**dict(dict(name="runs", roles=["compat"], capabilities=MULTI), **more)).subscribe()
+    return v1(**dict(dict(name="runs", roles=[identity.role("compat")], capabilities=MULTI), **more)).subscribe()
 
 
 def follow(scheduler: Any, task_id: str, *states: str, seconds: float = 20) -> Json:

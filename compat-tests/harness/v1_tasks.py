@@ -1,7 +1,7 @@
 """Tasks, executors and statuses as the suites of the v1 scheduler API write and read them (simulated agents)."""
 import re
 
-from . import http, messages
+from . import http, identity, messages
 from .v1_scheduler import capabilities
 
 MULTI = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT", "TASK_KILLING_STATE")
@@ -31,7 +31,7 @@ def sorted_resources(text):
 
 
 def dev(schedulers, **more):
-    return schedulers(**dict(dict(name="dev", roles=["dev"], capabilities=MULTI), **more))
+    return schedulers(**dict(dict(name="dev", roles=[identity.role("dev")], capabilities=MULTI), **more))
 
 
 def with_executor(scheduler, offer, **executor_fields):
@@ -42,7 +42,7 @@ def with_executor(scheduler, offer, **executor_fields):
 
 
 def group(scheduler, offer, **more):
-    inner = executor(scheduler, "group-executor", type="DEFAULT", resources=messages.resources(0.1, 32, 32, role="dev"))
+    inner = executor(scheduler, "group-executor", type="DEFAULT", resources=messages.resources(0.1, 32, 32, role=identity.role("dev")))
     del inner["command"]
     return dict(dict(executor=inner, task_group={"tasks": [task("g1", offer), task("g2", offer)]}), **more)
 

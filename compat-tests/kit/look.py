@@ -11,7 +11,7 @@ from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI
 
-from . import masters, restrictions
+from . import builds, masters, restrictions, roles, task_stderr
 from .target import CannotPlay
 
 OFFER_SECONDS, TASK_SECONDS = 20, 60
@@ -25,12 +25,14 @@ def row(name: str, value: object) -> None:
     print(f"{name:18}{value}", flush=True)
 
 
-def look() -> tuple[str, str]:
-    """The leader's address and version."""
+def look(requested_role: str | None) -> tuple[str, dict[str, str]]:
+    """The leader's address, and what the report says about the cluster."""
     print("This run only reads.\n" if identity.READ_ONLY else LEAVES.format(identity.NAME))
     address = masters.leader()
     info, version = masters.info(address), masters.read(address, "/version")["version"]
-    row("leader", f"{address}, version {version}")
+    master_build = builds.of_daemon(address, version)
+    about = {"version": version, "build": master_build}
+    row("leader", f"{address}, version {version}, {master_build}")
     flags = masters.read(address, "/flags")["flags"]
     remember(address, info, flags)
     restrictions.record(address, flags)
@@ -44,17 +46,30 @@ def look() -> tuple[str, str]:
     if not identity.READ_ONLY:
         if not roomy:
             raise CannotPlay(f"No active agent has {room} unreserved and free; --read-only needs none")
-        row("a task `true`", run_true(address, roomy))
+        os.environ["COMPAT_ROLE"] = roles.choose(requested_role, flags)
+        row("role", os.environ["COMPAT_ROLE"] + ("" if requested_role else " (--role selects another)"))
+        row("a task `true`", run_true(address, roomy, may_only_read=not (requested_role or identity.FRAMEWORK_CREDENTIALS)))
     if not identity.READ_ONLY or agents:
         chosen = guest.with_room(agents, guest.ANY)
         if not chosen:
             raise CannotPlay("COMPAT_AGENT names no active agent")
-        os.environ["COMPAT_AGENT"] = chosen[0]["id"]
-        row("agent under test", f"{guest.address_of(chosen[0])}, version {chosen[0]['version']}")
-        agent = os.environ["COMPAT_AGENT_ADDRESS"] = guest.address_of(chosen[0])
+        agent = select_agent(chosen[0])
+        agent_build = builds.of_daemon(agent, chosen[0]["version"])
+        row("agent under test", f"{agent}, version {chosen[0]['version']}, {agent_build}")
+        about["build"] = builds.describe(master_build, agent_build)
+        about["agent"] = agent
+        if len(agents) > 1:
+            about["other agents"] = f"{len(agents) - 1} not tested, which may run other builds (COMPAT_AGENT=ID selects one)"
         restrictions.record(agent, masters.read(agent, "/slave(1)/flags")["flags"])
     print(flush=True)
-    return address, version
+    return address, about
+
+
+def select_agent(agent: dict) -> str:
+    """Makes it the agent under test, and returns its address."""
+    address = guest.address_of(agent)
+    os.environ.update(COMPAT_AGENT=agent["id"], COMPAT_AGENT_ADDRESS=address)
+    return address
 
 
 def remember(address: str, info: dict, flags: dict) -> None:
@@ -85,7 +100,8 @@ def roomy_offer(scheduler: V1Scheduler, agents: list[dict]) -> dict:
     order = [agent["id"] for agent in agents]
 
     def is_enough(offer: dict) -> bool:
-        has = {name: sum(r["scalar"]["value"] for r in offer["resources"] if r["name"] == name) for name in guest.LEAST}
+        unreserved = [resource for resource in offer["resources"] if not resource.get("reservations")]
+        has = {name: sum(r["scalar"]["value"] for r in unreserved if r["name"] == name) for name in guest.LEAST}
         return offer["agent_id"]["value"] in order and all(has[name] >= least for name, least in guest.LEAST.items())
 
     deadline, since = time.monotonic() + OFFER_SECONDS, 0
@@ -100,30 +116,35 @@ def roomy_offer(scheduler: V1Scheduler, agents: list[dict]) -> dict:
             return best
 
 
-def run_true(address: str, agents: list[dict]) -> str:
+def run_true(address: str, agents: list[dict], may_only_read: bool) -> str:
     """Without a failover timeout the framework ends with its connection."""
-    with contextlib.closing(V1Scheduler(address, name="look", roles=["compat"], capabilities=MULTI)) as scheduler:
+    with contextlib.closing(V1Scheduler(address, name="look", roles=[os.environ["COMPAT_ROLE"]], capabilities=MULTI)) as scheduler:
         offer = None
         try:
-            offer = roomy_offer(scheduler.subscribe(), agents)
-            os.environ["COMPAT_AGENT"] = offer["agent_id"]["value"]
+            scheduler.subscribe()
+            task_stderr.record_clock_offset(address, scheduler.framework_id, time.time())
+            offer = roomy_offer(scheduler, agents)
+            agent = next(agent for agent in agents if agent["id"] == offer["agent_id"]["value"])
+            select_agent(agent)
             scheduler.launch([offer], [command_task("true", offer, "true")])
             end = next(status for status in scheduler.acknowledged("true", seconds=TASK_SECONDS) if status["state"] in TERMINAL)
         except (AssertionError, *masters.UNANSWERED):
-            if is_reader(scheduler):
+            if may_only_read and is_refused_by_acls(scheduler):
                 os.environ["COMPAT_READ_ONLY"] = "1"
-                return "NOT RUN: the ACLs refuse the framework. Continuing as with --read-only; set COMPAT_FRAMEWORK_CREDENTIALS to run tasks"
+                return "NOT RUN: the ACLs refuse the framework. Continuing as with --read-only; tasks need COMPAT_FRAMEWORK_CREDENTIALS or --role"
+            if offer:
+                print(task_stderr.of_task(agent, scheduler.framework_id, "true"))
             raise CannotPlay(masters.trouble(address) or obstacle(scheduler, offer)) from None
     if end["state"] != "TASK_FINISHED":
+        print(task_stderr.of_task(agent, scheduler.framework_id, "true"))
         user = scheduler.framework["user"]
         raise CannotPlay(f"`true` of user {user} (COMPAT_USER) ends on {offer['hostname']} as {end['state']}: {end.get('message', '')!r}")
     return f"finished on {offer['hostname']}"
 
 
-def is_reader(scheduler: V1Scheduler) -> bool:
-    """Whether the ACLs refused the framework, and the user named no principal for frameworks."""
+def is_refused_by_acls(scheduler: V1Scheduler) -> bool:
     refused = any(event["error"]["message"].startswith("Not authorized") for event in scheduler.of_type("ERROR"))
-    return refused and restrictions.has(scheduler.address, "acls") and not identity.FRAMEWORK_CREDENTIALS
+    return refused and restrictions.has(scheduler.address, "acls")
 
 
 def obstacle(scheduler: V1Scheduler, offer: dict | None) -> str:
@@ -133,5 +154,6 @@ def obstacle(scheduler: V1Scheduler, offer: dict | None) -> str:
         answer = f"{scheduler.response.status} {scheduler.response.reason}" if scheduler.response else "nothing"
         return f"The master answers a framework's SUBSCRIBE with {answer}: COMPAT_FRAMEWORK_CREDENTIALS=principal:secret may be missing"
     if not offer:
-        return f"No offer with room came within {OFFER_SECONDS} s; offers are held by {holders(scheduler.address)}"
+        role = os.environ["COMPAT_ROLE"]
+        return f"No offer with room came within {OFFER_SECONDS} s for the role {role!r} (--role); offers are held by {holders(scheduler.address)}"
     return f"`true` did not end on {offer['hostname']} within {TASK_SECONDS} s"

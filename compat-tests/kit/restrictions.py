@@ -15,12 +15,15 @@ REFUSALS = {
     "acls": (403, r"(403 Forbidden\.|Not authorized to .*)?"),
     "firewall_rules": (403, r"Endpoint '.*' is disabled"),
     "authenticate_http_executors": (401, r'(?s).*"Bearer" authenticator.*'),
+    "roles": (400, r"Failed to validate .*: Unknown role '.*'"),
 }
 
 
 def record(address: str, flags: dict[str, str]) -> None:
     """Passes a daemon's restrictions on to the test processes."""
     names = [name for name in REFUSALS if flags.get(name) not in (None, "", "false")]
+    if flags.get("roles") == "":  # allows only the role *
+        names.append("roles")
     os.environ["COMPAT_RESTRICTIONS"] = " ".join([os.environ.get("COMPAT_RESTRICTIONS", ""), *(f"{address}/{name}" for name in names)])
 
 

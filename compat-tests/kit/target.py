@@ -27,9 +27,13 @@ def settle(arguments: argparse.Namespace, scratch: pathlib.Path) -> str:
         target = "ours"
     files = {name: value for name in ("ca", "cert", "key") if (value := getattr(arguments, name))}
     if target in ("ours", "upstream"):
-        if files or arguments.read_only:
-            raise CannotPlay("--read-only, --ca, --cert and --key are for a running cluster: --target=HOST:PORT")
+        if files or arguments.read_only or arguments.role is not None:
+            raise CannotPlay("--role, --read-only, --ca, --cert and --key are for a running cluster: --target=HOST:PORT")
         return target
+    if arguments.role == "":
+        raise CannotPlay("--role needs the name of a role")
+    if arguments.role and arguments.read_only:
+        raise CannotPlay("--role cannot be used with --read-only, which registers no framework")
     if "key" in files and "cert" not in files:
         raise CannotPlay("--key needs --cert")
     for name, path in files.items():

@@ -4,6 +4,8 @@ import functools
 import json
 import pathlib
 
+TASK_STDERR = "\n\n--- failed tasks ---\n"  # begins the last section of a failure's reason
+
 
 @dataclasses.dataclass
 class Case:
@@ -19,6 +21,10 @@ class Case:
     @functools.cached_property
     def suite(self):
         return pathlib.Path(self.node.partition("::")[0]).stem
+
+    @property
+    def task_stderr(self) -> list[str]:
+        return self.reason.partition(TASK_STDERR)[2].splitlines()
 
     @property
     def name(self):

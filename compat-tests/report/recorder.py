@@ -3,6 +3,8 @@ import json
 
 import pytest
 
+from .outcomes import TASK_STDERR
+
 
 def pytest_addoption(parser):
     parser.addoption("--outcomes", required=True, help="the file to append to")
@@ -35,6 +37,8 @@ class Recorder:
             first, *more = crash.message.removeprefix("AssertionError: ").splitlines() or [""]
             place = next((line.strip() for line in more if line.lstrip().startswith("At index")), None)
             reason = f"{place if place and '...' in first else first}\n\n{reason}"
+        if task_stderr := getattr(telling, "task_stderr", None):
+            reason += TASK_STDERR + "\n".join(task_stderr)
         line = dict(node=nodeid, outcome=telling.outcome, seconds=round(sum(p.duration for p in phases), 3), reason=reason,
                     died=any(getattr(p, "died", False) for p in phases))
         with open(self.path, "a") as out:

@@ -25,8 +25,8 @@ def coverage(rows, cases):
     return dict(areas)
 
 
-def text(about, cases, areas):
-    """`about`: target, version and the like. `areas`: of `coverage`; none when only a part was run."""
+def text(about, cases, areas, lacking=None):
+    """`about`: target, version and the like. `areas`: of `coverage`; none when only a part was run. `lacking`: replaces `skips.not_shown`."""
     lines = [f"{'suite':24}{'passed':>8}{'failed':>8}{'skipped':>8}{'seconds':>9}"]
     for suite, mine in by_suite(cases).items():
         n = count(mine)
@@ -41,7 +41,7 @@ def text(about, cases, areas):
         n = collections.Counter(row["outcome"] for row in rows.values())
         lines.append(f"{area:44}{len(rows) - n['uncovered']:8}{len(rows):5}" + "".join(f"{n[o]:8}" for o in ("passed", "failed", "skipped", "not run")))
     lines += uncovered(areas)
-    if lacking := skips.not_shown(cases):
+    if lacking := lacking or skips.not_shown(cases):
         lines += ["", f"{'could not be shown on this machine, which lacks':56}{'cases':>6}  suites"]
     for name, mine in lacking.items():
         lines.append(f"{name:56}{len(mine):6}  {', '.join(by_suite(mine))}")
@@ -66,7 +66,11 @@ def interface(areas):
 
 def failures(cases):
     lines = [f"UNSTEADY {c.id} passed only when retried: {headline(c.reason)}" for c in cases if c.unsteady]
-    return lines + [f"FAILED {c.id}" + " (a program under test died)" * c.died + f": {headline(c.reason)}" for c in cases if c.outcome == "failed"]
+    for case in cases:
+        if case.outcome == "failed":
+            lines.append(f"FAILED {case.id}" + " (a program under test died)" * case.died + f": {headline(case.reason)}")
+            lines += [f"  {line}" for line in case.task_stderr]
+    return lines
 
 
 def verdict(about, cases):

@@ -14,7 +14,7 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from harness import http, shapes
+from harness import http, identity, shapes
 from harness.golden import steady
 from harness.tasks import command_task, custom_task
 from harness.updates import acknowledge_all, essence, follow, run, sandbox_has, start
@@ -326,8 +326,11 @@ def test_the_agents_state_shows_executors_and_tasks_as_upstream(cluster, watched
     text = http.get(cluster.agent_address, "/slave(1)/state").text
     mine = own(json.loads(text)["frameworks"], watched)[0]
     parsed = next(f for f in dict(shapes.parse(text)[1])["frameworks"] if dict(f[1])["id"] == watched.framework_id)
-    golden.check("agent framework", shapes.shape(parsed))
+    assert mine.get("principal") == watched.framework.get("principal")
+    golden.check("agent framework", shapes.shape(parsed), but="principal" if "principal" in mine else None)
     executor = next(e for e in mine["executors"] if e["id"] == "watched")
+    assert executor["role"] == identity.role("compat")
+    executor["role"] = "compat"  # as recorded
     golden.check("command executor", {k: steady(str(executor[k])) for k in ("name", "source", "resources", "role", "queued_tasks", "completed_tasks")})
     assert executor["directory"].endswith(f"/frameworks/{watched.framework_id}/executors/watched/runs/{executor['container']}")
 
@@ -368,7 +371,7 @@ def test_a_v1_call_of_the_agent_shows_the_running_tasks(cluster, watched, golden
     def of_framework(value):
         return watched.framework_id in json.dumps(value)
     golden.check(f"agent {call} while running", {k: shapes.shape([v for v in values if of_framework(v)]) for k, values in body[1]
-                                                if [v for v in values if of_framework(v)]})
+                                                if [v for v in values if of_framework(v)]}, but="principal" if "principal" in watched.framework else None)
 
 
 def test_the_sandbox_is_browsed_read_and_downloaded(cluster, watched, golden):

@@ -9,6 +9,7 @@ from harness.cluster import plain_environment
 from harness.identity import NAME
 from harness.mesos_go import BIN, Program, installed
 from harness.waiting import eventually
+from kit import restrictions
 
 pytestmark = [pytest.mark.guest(credentials=False), installed]
 
@@ -27,8 +28,11 @@ def watch(cluster):
 
 
 def msh(cluster, *command):
-    return subprocess.run([BIN / "msh", "-master", cluster.master.address, "-framework_name", f"{NAME}msh", "--", *command],
-                          capture_output=True, text=True, timeout=60, env=plain_environment())
+    result = subprocess.run([BIN / "msh", "-master", cluster.master.address, "-framework_name", f"{NAME}msh", "--", *command],
+                            capture_output=True, text=True, timeout=60, env=plain_environment())
+    if restrictions.has(cluster.master.address, "acls") and "Not authorized to register framework" in result.stderr:
+        pytest.skip("the scheduler msh can use only the role *, which the cluster's --acls forbid")
+    return result
 
 
 def test_msh_runs_a_command_and_mwatch_sees_it(cluster, watch):

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from harness import http, messages
-from harness.identity import NAME
+from harness.identity import NAME, role
 from harness.tasks import command_task
 from harness.v1_tasks import MULTI
 from harness.waiting import eventually, never
@@ -18,7 +18,7 @@ READS = ["GET_HEALTH", "GET_FLAGS", "GET_VERSION", "GET_METRICS", "GET_LOGGING_L
 
 @pytest.fixture
 def tourist(v1):
-    return v1(name="tour", roles=["compat"], capabilities=MULTI, failover_timeout=60.0).subscribe()
+    return v1(name="tour", roles=[role("compat")], capabilities=MULTI, failover_timeout=60.0).subscribe()
 
 
 @pytest.fixture

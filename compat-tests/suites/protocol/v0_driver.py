@@ -4,7 +4,7 @@ import uuid
 
 import pytest
 
-from harness import http, messages
+from harness import http, identity, messages
 from harness.cluster import ORACLE
 from harness.driver import Driver
 from harness.golden import steady
@@ -54,7 +54,7 @@ def test_a_driver_registers_and_is_shown(master, drivers, golden):
     golden.check("master info", sorted(set(info) - {"domain"}))
     shown = frameworks(master)[driver.framework_id]
     assert (shown["name"], shown["hostname"], shown["webui_url"], shown["active"], shown["connected"], shown["role"]) == (
-        driver.framework["name"], "h", "http://w", True, True, "*")
+        driver.framework["name"], "h", "http://w", True, True, identity.role("*"))
     assert shown["pid"].startswith("scheduler-")
 
 

@@ -64,6 +64,16 @@ def test_an_id_that_the_master_does_not_know_is_accepted_as_it_is(master, schedu
     assert shown["active"] and shown["connected"] and not shown["recovered"]
 
 
+OWN_ROLE = identity.role("a")
+FOREIGN_ROLE = identity.foreign_role("b")
+OTHER_ROLE = identity.foreign_role("other")
+
+
+def with_recorded_roles(message):
+    message = message.replace(f"A role {OWN_ROLE}", "A role a").replace(f"for role {OWN_ROLE}", "for role a")
+    return message.replace(f"role '{FOREIGN_ROLE}'", "role 'b'").replace(f"role '{OTHER_ROLE}'", "role 'other'")
+
+
 WRONG_SUBSCRIPTIONS = {
     "roles without MULTI_ROLE": ({"roles": ["a"]}, {}),
     "role with MULTI_ROLE": ({"role": "a", "capabilities": capabilities("MULTI_ROLE")}, {}),
@@ -78,27 +88,27 @@ WRONG_SUBSCRIPTIONS = {
     "a role with two slashes": ({"role": "a//b"}, {}),
     "a role with a star within": ({"role": "a/*"}, {}),
     "roles with an invalid one": ({"roles": ["a", "b c"], "capabilities": MULTI}, {}),
-    "suppressed role that is not its own": ({"roles": ["a"], "capabilities": MULTI}, {"suppressed_roles": ["b"]}),
-    "suppressed role of a role-less one": ({}, {"suppressed_roles": ["b"]}),
-    "an invalid suppressed role": ({"roles": ["a"], "capabilities": MULTI}, {"suppressed_roles": ["b c"]}),
+    "suppressed role that is not its own": ({"roles": [OWN_ROLE], "capabilities": MULTI}, {"suppressed_roles": [FOREIGN_ROLE]}),
+    "suppressed role of a role-less one": ({}, {"suppressed_roles": [FOREIGN_ROLE]}),
+    "an invalid suppressed role": ({"roles": [OWN_ROLE], "capabilities": MULTI}, {"suppressed_roles": ["b c"]}),
     "a failover timeout beyond all": ({"failover_timeout": 1e30}, {}),
     "a framework id with a slash": ({"id": {"value": "a/b"}}, {}),
     "a framework id of dots": ({"id": {"value": ".."}}, {}),
     "a framework id with a control character": ({"id": {"value": "a\nb"}}, {}),
     "a framework id that is too long": ({"id": {"value": "a" * 256}}, {}),
     "an empty user with roots allowed": ({"user": ""}, {}),
-    "offer filters of a foreign role": ({"roles": ["a"], "capabilities": MULTI, "offer_filters": {"b": {}}}, {}),
-    "negative offer filter": ({"roles": ["a"], "capabilities": MULTI, "offer_filters": {"a": {"min_allocatable_resources": {
+    "offer filters of a foreign role": ({"roles": [OWN_ROLE], "capabilities": MULTI, "offer_filters": {FOREIGN_ROLE: {}}}, {}),
+    "negative offer filter": ({"roles": [OWN_ROLE], "capabilities": MULTI, "offer_filters": {OWN_ROLE: {"min_allocatable_resources": {
         "quantities": [{"quantities": {"cpus": {"value": -1.0}}}]}}}}, {}),
-    "empty offer filter": ({"roles": ["a"], "capabilities": MULTI, "offer_filters": {"a": {"min_allocatable_resources": {
+    "empty offer filter": ({"roles": [OWN_ROLE], "capabilities": MULTI, "offer_filters": {OWN_ROLE: {"min_allocatable_resources": {
         "quantities": [{}]}}}}, {}),
-    "constraints of a foreign role": ({"roles": ["a"], "capabilities": MULTI}, {"offer_constraints": {"role_constraints": {"b": {
+    "constraints of a foreign role": ({"roles": [OWN_ROLE], "capabilities": MULTI}, {"offer_constraints": {"role_constraints": {FOREIGN_ROLE: {
         "groups": [{"attribute_constraints": [{"selector": {"attribute_name": "x"}, "predicate": {"exists": {}}}]}]}}}}),
-    "constraints without a group": ({"roles": ["a"], "capabilities": MULTI}, {"offer_constraints": {"role_constraints": {"a": {}}}}),
-    "an empty constraint group": ({"roles": ["a"], "capabilities": MULTI}, {"offer_constraints": {"role_constraints": {"a": {"groups": [{}]}}}}),
-    "a constraint without selector": ({"roles": ["a"], "capabilities": MULTI}, {"offer_constraints": {"role_constraints": {"a": {
+    "constraints without a group": ({"roles": [OWN_ROLE], "capabilities": MULTI}, {"offer_constraints": {"role_constraints": {OWN_ROLE: {}}}}),
+    "an empty constraint group": ({"roles": [OWN_ROLE], "capabilities": MULTI}, {"offer_constraints": {"role_constraints": {OWN_ROLE: {"groups": [{}]}}}}),
+    "a constraint without selector": ({"roles": [OWN_ROLE], "capabilities": MULTI}, {"offer_constraints": {"role_constraints": {OWN_ROLE: {
         "groups": [{"attribute_constraints": [{"predicate": {"exists": {}}}]}]}}}}),
-    "a constraint with a broken expression": ({"roles": ["a"], "capabilities": MULTI}, {"offer_constraints": {"role_constraints": {"a": {
+    "a constraint with a broken expression": ({"roles": [OWN_ROLE], "capabilities": MULTI}, {"offer_constraints": {"role_constraints": {OWN_ROLE: {
         "groups": [{"attribute_constraints": [{"selector": {"attribute_name": "x"},
                                                "predicate": {"text_matches": {"regex": "("}}}]}]}}}}),
 }
@@ -125,7 +135,7 @@ def test_a_wrong_subscription_is_answered_with_upstreams_error(schedulers, golde
         return
     scheduler.wait_end()
     assert len(scheduler.events) == 1, scheduler.events
-    golden.check(name, steady(first["error"]["message"]))
+    golden.check(name, steady(with_recorded_roles(first["error"]["message"])))
 
 
 # --- stream ids and calls
@@ -321,8 +331,8 @@ UPDATES = {
     "another user": {"user": "somebody"}, "checkpointing": {"checkpoint": True}, "a principal": {"principal": "somebody"},
     "an invalid role": {"roles": ["a b"]}, "duplicate roles": {"roles": ["a", "a"]}, "single role": {"role": "x", "roles": None},
     "no MULTI_ROLE": {"capabilities": []}, "another id": {"id": {"value": "other"}}, "no id": {"id": None},
-    "a timeout beyond all": {"failover_timeout": 1e30}, "nothing new": {}, "a suppressed role of another": {"suppressed": ["other"]},
-    "no roles": {"roles": None}, "filters of a foreign role": {"offer_filters": {"b": {}}},
+    "a timeout beyond all": {"failover_timeout": 1e30}, "nothing new": {}, "a suppressed role of another": {"suppressed": [OTHER_ROLE]},
+    "no roles": {"roles": None}, "filters of a foreign role": {"offer_filters": {FOREIGN_ROLE: {}}},
 }
 
 
@@ -332,5 +342,5 @@ def test_an_update_of_the_framework_gets_upstreams_answer(schedulers, golden, na
     # upstream: UpdateFrameworkTest.PrincipalChangeFails
     scheduler = dev(schedulers).subscribe()
     response = update_framework(scheduler, **UPDATES[name])
-    text = response.text.replace(f"from '{identity.USER}'", "from 'root'")
+    text = with_recorded_roles(response.text).replace(f"from '{identity.USER}'", "from 'root'")
     golden.check(f"update with {name}", [response.status, steady(text, id=scheduler.framework_id)])

@@ -6,13 +6,15 @@ import pytest
 
 from harness import http
 from harness.cluster import BIN_DIR, plain_environment
-from harness.identity import NAME
+from harness.identity import NAME, role
 from harness.waiting import eventually
 
 pytestmark = [pytest.mark.guest(credentials=False), pytest.mark.needs("mesos-execute")]
 
 
 def execute(cluster, *arguments, timeout=40):
+    if cluster.kind == "guest" and not any(argument.startswith("--role=") for argument in arguments):
+        arguments = (f"--role={role('*')}", *arguments)
     return subprocess.run([str(BIN_DIR / "mesos-execute"), f"--master={cluster.master.address}", *arguments], capture_output=True,
                           text=True, timeout=timeout, env=plain_environment())
 
@@ -36,7 +38,7 @@ def test_a_failing_command_is_told_and_the_program_succeeds(cluster):
 
 
 def test_a_framework_is_torn_down_when_its_task_ended(cluster):
-    result = execute(cluster, f"--name={NAME}ends", "--command=true", "--role=other", "--env={\"A\":\"B\"}", "--resources=cpus:0.2;mem:32")
+    result = execute(cluster, f"--name={NAME}ends", "--command=true", f"--role={role('other')}", "--env={\"A\":\"B\"}", "--resources=cpus:0.2;mem:32")
     assert result.returncode == 0, result
     id = re.search(r"Subscribed with ID (\S+)", result.stdout).group(1)
     done = eventually(lambda: next((f for f in http.get_json(cluster.master.address, "/frameworks")["completed_frameworks"] if f["id"] == id), None),
