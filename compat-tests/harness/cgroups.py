@@ -70,6 +70,11 @@ def remove_cgroup(group: pathlib.Path) -> None:
 def no_cgroup_is_left() -> Iterator[None]:
     """Agents leave the root of their cgroups, as it may be another one's, too; and containers when they are killed themselves."""
     yield
+    remove_all_cgroups()
+
+
+def remove_all_cgroups() -> None:
+    """Kills the containers of this test process."""
     for group in sorted(matching(f"{ROOT}/*/")) + sorted(matching(f"{ROOT}")):
         for process in (group / "cgroup.procs").read_text().split():
             with contextlib.suppress(ProcessLookupError):

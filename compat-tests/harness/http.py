@@ -75,11 +75,14 @@ class Connection:
             self.socket = TLS.wrap_socket(self.socket, server_hostname=host if "COMPAT_TLS" in os.environ else "localhost")
         self.address, self.buffer = address, b""
 
-    def close(self):
+    def close(self, reader=None):
+        """`reader` is a thread that reads from the connection. It must end before another connection can get the descriptor."""
         try:
             self.socket.shutdown(socket.SHUT_RDWR)
         except OSError:
             pass
+        if reader:
+            reader.join(5)
         # OpenSSL in a reading thread would go on with the descriptor when it is the next connection's: that one goes with its last user.
         if not isinstance(self.socket, ssl.SSLSocket):
             self.socket.close()

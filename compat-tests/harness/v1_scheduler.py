@@ -17,7 +17,7 @@ class EventStream:
     def __init__(self, address, path):
         self.address, self.path = address, path
         self.events, self.condition, self.ended = [], threading.Condition(), False
-        self.stream_id = self.connection = self.response = None
+        self.stream_id = self.connection = self.response = self.reader = None
 
     def open(self, call):
         """Sends SUBSCRIBE, which a stream must answer."""
@@ -28,7 +28,9 @@ class EventStream:
         self.response = self.connection.head()
         assert self.response.status == 200, f"{self.response} {self.connection.buffer[:300]!r}"
         self.stream_id = self.response.header("Mesos-Stream-Id")
-        threading.Thread(target=self._read, args=(RecordStream(self.connection),), daemon=True).start()
+        reader = threading.Thread(target=self._read, args=(RecordStream(self.connection),), daemon=True)
+        reader.start()
+        self.reader = reader
 
     def _read(self, stream):
         try:
@@ -69,7 +71,7 @@ class EventStream:
     def close(self):
         """Closes the stream: the other side sees the subscriber disconnect."""
         if self.connection:
-            self.connection.close()
+            self.connection.close(self.reader)
 
 
 class V1Scheduler(EventStream):

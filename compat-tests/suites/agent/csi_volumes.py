@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from harness.cgroups import no_cgroup_is_left, why_not  # noqa: F401
+from harness.cgroups import no_cgroup_is_left, remove_all_cgroups, why_not  # noqa: F401
 from harness.cluster import INSTALLED
 from harness.storage import LINUX, PLUGIN, config, volume
 from harness.takeover import Node
@@ -42,6 +42,8 @@ def node(request, target, daemons, tmp_path):
     yield made
     made.agent.kill()
     made.agent.reap()
+    # A plugin that was just starting can survive that, and the next case's container has the same ID.
+    remove_all_cgroups()
     if process:
         process.kill()
         process.wait()

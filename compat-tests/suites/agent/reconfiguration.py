@@ -73,6 +73,9 @@ class Reconfigured(OwnCluster):
         os.kill(self.pid, 0)
 
     def offer(self):
+        # An offer that arrived between two calls would hold its resources for good.
+        earlier = [offer for event in self.batch.scheduler.of_type("OFFERS") for offer in event["offers"]["offers"]]
+        self.batch.scheduler.decline(earlier, refuse_seconds=0.0)
         offers = []
         self.batch.accept(lambda offer: offers.append(offer) or [])
         return offers[0]
