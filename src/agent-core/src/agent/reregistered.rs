@@ -61,10 +61,15 @@ impl Agent {
         let state = if aware { TaskState::TaskDropped } else { TaskState::TaskLost };
         for status in &reconcile.statuses {
             let task = TaskId::from(&status.task_id);
-            if self.has_task(&framework, &task) {
+            // The master has acknowledged that task's end, so it asks about a later launch with the same ID.
+            let earlier_is_ending = status.state() == TaskState::TaskStaging
+                && self.updates.is_ending(&framework, &task)
+                && !self.has_pending(&framework, &task);
+            if self.has_task(&framework, &task) && !earlier_is_ending {
                 continue;
             }
-            if (was_registered || self.updates.has_stream(&framework, &task)) && status.state() == TaskState::TaskStaging {
+            let has_own_stream = self.updates.has_stream(&framework, &task) && !earlier_is_ending;
+            if (was_registered || has_own_stream) && status.state() == TaskState::TaskStaging {
                 self.report_overtook_update();
             }
             warning!(self, [task, framework], "Agent reconciling task {task} of framework {framework}: task unknown to the agent");
@@ -79,7 +84,11 @@ impl Agent {
                 reason: Reason::Reconciliation,
             }
             .build(self.wall, uuid);
-            self.hand_to_manager(update, UpdateSource::Agent, false);
+            if earlier_is_ending {
+                self.updates.hold_for_later_task(update);
+            } else {
+                self.hand_to_manager(update, UpdateSource::Agent, false);
+            }
         }
     }
 
