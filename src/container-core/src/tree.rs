@@ -146,7 +146,7 @@ impl Containers {
                 self.report(&key, |one, out| one.limited(*termination, out))
             }
             Event::GracePeriodOver(key) => self.report(&key, Container::grace_period_over),
-            Event::ReportDue(key) => self.report(&key, |one, _| one.report_due()),
+            Event::ReportDue(key) => self.report_due(&key),
             Event::HoldReleased(id) => {
                 if let Some(count @ 2..) = self.holds.remove(&id) {
                     self.holds.insert(id.clone(), count - 1);
@@ -163,6 +163,21 @@ impl Containers {
                 self.advance_admitted();
             }
         }
+    }
+
+    /// If a task's executor has ended too, the task's status comes with that executor's end. So that is due as well.
+    fn report_due(&mut self, key: &Key) {
+        if self.get(&key.id).map(Container::key) != Some(key) {
+            return;
+        }
+        for id in ancestors(&key.id) {
+            if let Some(ancestor) = self.by_id.get_mut(id)
+                && ancestor.cause().is_some()
+            {
+                ancestor.report_due();
+            }
+        }
+        self.change(&key.id, |container, _| container.report_due());
     }
 
     /// Lets the waiting launches proceed, in the order of their admission.

@@ -85,6 +85,7 @@ impl Container {
     }
 
     pub(crate) fn report_due(&mut self) {
+        self.ending.is_overdue = true;
         self.ending.is_report_due = true;
     }
 

@@ -14,7 +14,8 @@ use crate::agent_api::calls;
 use crate::uuid::show;
 
 /// How long the end of a task stays unreported while others of its group are still launching.
-const GROUP_LAUNCH_PATIENCE: Duration = Duration::from_secs(15);
+/// The agent can add 20 seconds, and the sum must stay below 30.
+const GROUP_LAUNCH_PATIENCE: Duration = Duration::from_secs(8);
 
 impl DefaultExecutor {
     /// Asks the agent for a container for each task.

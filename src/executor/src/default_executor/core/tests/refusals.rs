@@ -46,7 +46,7 @@ fn a_failed_launch_is_reported_with_its_cause_while_another_one_hangs() {
     let mut h = Harness::new("");
     h.launch(&["one", "two"]);
     h.answer("launch one", 400, "Failed to fetch");
-    h.advance(15);
+    h.advance(8);
     h.exited("one", libc::SIGKILL);
     assert_eq!(
         h.last_status("one").message(),
