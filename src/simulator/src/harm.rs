@@ -55,6 +55,8 @@ pub struct Launch {
     /// Its process was killed for a cause. A hung step can delay the rest of its end.
     killed: bool,
     ended: bool,
+    /// After it was sent, its framework got the terminal status of an earlier task with its ID.
+    got_earlier_end: bool,
     reported_unreachable: bool,
 }
 
@@ -119,6 +121,7 @@ impl World {
                 disconnected_at: None,
                 killed: false,
                 ended: false,
+                got_earlier_end: false,
                 reported_unreachable: false,
             });
         }
@@ -221,6 +224,10 @@ impl World {
             return;
         };
         self.launches[index].ended |= is_terminal(state);
+        for later in &mut self.launches[index + 1..] {
+            let is_namesake = later.scheduler == scheduler && later.task == status.task_id.value;
+            later.got_earlier_end |= is_namesake && later.sent_at.is_some() && is_terminal(state);
+        }
         self.launches[index].reported_unreachable |= state == TaskState::TaskUnreachable;
         if status.reason() == Reason::SlaveDisconnected {
             self.launches[index].disconnected_at = Some(at);
@@ -422,6 +429,13 @@ impl World {
     fn executor_was_ending(&self, launch: &Launch, at: u64) -> bool {
         let executor = &launch.executor;
         let since = launch.accepted_at.saturating_sub(LINGERS + self.cleanup);
+        // A busy master can send a launch and its KILL long after the calls.
+        let mut recent = self.launches.iter().filter(|other| {
+            other.executor == *executor && other.arrived_at >= Some(since) && !other.started()
+        });
+        if recent.any(|other| self.was_killed_before_arrival(other)) {
+            return true;
+        }
         self.has_cause(since, at, |cause| match &cause.subject {
             Subject::ExecutorEnded(key) | Subject::ExecutorRetired(key) => key == executor,
             // An executor is shut down if all its tasks are killed before it gets one.
@@ -431,6 +445,13 @@ impl World {
             Subject::Evacuation(agent) => *agent == executor.agent,
             _ => false,
         })
+    }
+
+    fn was_killed_before_arrival(&self, launch: &Launch) -> bool {
+        let is_its_kill = |cause: &Cause| matches!(&cause.subject, Subject::Kill(_, task) if *task == launch.task);
+        launch
+            .arrived_at
+            .is_some_and(|arrived| self.has_cause(launch.accepted_at, arrived, is_its_kill))
     }
 
     /// Whether the master may find the launch invalid.

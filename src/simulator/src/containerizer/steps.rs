@@ -148,6 +148,12 @@ impl World {
                 .directory
                 .get_or_insert_default()
                 .termination = termination;
+            // That directory is inside those of its ancestors, which a reboot may have removed.
+            for (other, footprint) in &mut self.agents[agent].machine.footprints {
+                if is_within(id, other) {
+                    footprint.directory.get_or_insert_default();
+                }
+            }
         } else {
             let all = self.agents[agent].machine.footprints.iter_mut();
             all.filter(|(other, _)| is_within(other, id))

@@ -59,6 +59,7 @@ impl World {
             let justified = self.may_end(launch, self.now)
                 || self.status_may_be_lost(launch)
                 || self.missed_teardown(launch)
+                || (launch.got_earlier_end && launch.arrived_at.is_none())
                 // A refusal names only the task ID, and is attributed to the latest launch with it.
                 || self.namesakes(launch).any(|other| {
                     other.accepted_at > launch.accepted_at && other.started() && other.ended
