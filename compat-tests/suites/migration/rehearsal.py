@@ -10,10 +10,10 @@ import subprocess
 import pytest
 
 from formats.machine import GATEWAY, own_network
-from harness import cgroups, cni, dockerd, zookeeper
+from harness import cgroups, cni, dockerd, machines, zookeeper
 from harness.cluster import BIN_DIR, ORACLE, REPOSITORY, OurMaster, oracle_environment
 from harness.long import long, long_with
-from suites.migration.support import agent_hosts, machines, postgres, rehearsal_files, switches
+from suites.migration.support import agent_hosts, postgres, rehearsal_files, switches
 from suites.migration.support.agent_hosts import LAYOUTS
 from suites.migration.support.databases import Databases
 from harness.fleet import ANSIBLE, HELPERS

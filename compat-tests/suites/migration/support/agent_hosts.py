@@ -8,7 +8,7 @@ import re
 from harness import cni, messages
 from harness.batch import Json
 from suites.migration.support import postgres
-from suites.migration.support.machines import Machine
+from harness.machines import Machine
 
 ROLE = "db"
 NETWORK = "databases"

@@ -12,7 +12,7 @@ from harness.waiting import NotReady, eventually
 from suites.migration.support.busy_framework import BusyFramework
 from suites.migration.support import agent_hosts, postgres
 from suites.migration.support.agent_hosts import FIRST_PORT, NETWORK, ROLE, VOLUME_MB, Layout
-from suites.migration.support.machines import Machine
+from harness.machines import Machine
 
 KINDS = ["command", "image", "pod", "docker"]
 ALIVE = {"TASK_STARTING", "TASK_RUNNING"}

@@ -9,7 +9,7 @@ from harness.cluster import ORACLE, REPOSITORY
 from harness.waiting import eventually
 from suites.migration.support.agent_hosts import LOCAL
 from harness.fleet import Fleet
-from suites.migration.support.machines import Machine
+from harness.machines import Machine
 
 MACHINE_SH = REPOSITORY / "scripts/packaging/ansible/roles/mesos_switch/files/machine.sh"
 

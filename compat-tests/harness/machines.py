@@ -33,13 +33,14 @@ cd root
 mkdir -p dev proc sys run mnt srv root var/{log/apt,cache/apt/archives/partial,lib/apt/lists/partial}
 mkdir -m 1777 tmp var/tmp
 ln -s /run var/run
-for tree in /usr /etc /bin /sbin /lib* /var/lib/dpkg "${trees[@]}"; do
+for tree in "$system"/{usr,etc,bin,sbin,lib*,var/lib/dpkg} "${trees[@]}"; do
+  copy=./${tree#"$system"/}
   if [ -L "$tree" ]; then
-    cp -P "$tree" ".$tree"
+    cp -P "$tree" "$copy"
   elif [ -d "$tree" ]; then
     layer=$(mktemp -d -p "$PWD/../layers")
-    mkdir -p "$layer"/{new,work} ".$tree"
-    mount -t overlay -o "lowerdir=$tree,upperdir=$layer/new,workdir=$layer/work" overlay ".$tree"
+    mkdir -p "$layer"/{new,work} "$copy"
+    mount -t overlay -o "lowerdir=$tree,upperdir=$layer/new,workdir=$layer/work" overlay "$copy"
   fi
 done
 mount -t tmpfs -o mode=755,nosuid,nodev run run
@@ -68,6 +69,7 @@ done
 mount -o remount,bind,ro sys/fs/cgroup
 
 pivot_root . mnt
+hash -r
 umount -l /mnt
 cd /
 mount --make-rshared /
@@ -151,15 +153,15 @@ def power_off(process: subprocess.Popen[bytes], init: int, freezer: pathlib.Path
 
 
 @contextlib.contextmanager
-def boot(name: str, trees: Iterable[pathlib.Path], systemd: bool) -> Iterator[Machine]:
-    """A machine with copies of this one's system and of `trees`. Needs cgroups v1."""
+def boot(name: str, trees: Iterable[pathlib.Path], systemd: bool, system: str = "") -> Iterator[Machine]:
+    """A machine with copies of `trees` and of the system in the directory `system`, or else this one's. Needs cgroups v1."""
     with contextlib.ExitStack() as stack:
         directory = scratch(name)
         stack.callback(shutil.rmtree, directory)
         groups = stack.enter_context(cgroup_subtree(directory.name))
         join = ["sh", "-ec", "".join(f"echo $$ >{group}/cgroup.procs; " for group in groups.values()) + 'exec "$@"', "-"]
         paths = sorted({str(tree.resolve()) for tree in trees})
-        script = f"umask 022; name={name} trees=({shlex.join(paths)}) hierarchies=({shlex.join(groups)})\n{ROOT_TREE}"
+        script = f"umask 022; name={name} system={shlex.quote(system)} trees=({shlex.join(paths)}) hierarchies=({shlex.join(groups)})\n{ROOT_TREE}"
         script += (UNITS if systemd else "") + 'echo up; exec "$@" &>/dev/null'
         command = [*join, "setpriv", "--pdeathsig=KILL", *UNSHARE, "bash", "-ec", script, "boot", *RESTRICT, *(SYSTEMD if systemd else PLAIN_INIT)]
         process = subprocess.Popen(command, cwd=directory, env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, start_new_session=True)
