@@ -161,6 +161,14 @@ def test_invalid_arguments_are_refused(publisher):
         assert "--key=FILE" in publisher.refusal(argument, status=2)
 
 
+def test_a_release_number_that_a_package_format_forbids_is_refused(publisher):
+    for release in ("0.9.0-rc1", "0.9.0_1"):
+        publisher.set_release(release)
+        assert "RELEASE is not valid" in publisher.refusal()
+    publisher.set_release("0.9.0rc1")
+    assert "Ready to build" in publisher.release("--check")
+
+
 @pytest.mark.parametrize("change, message", [
     ("echo 1.0.0 >RELEASE", "M RELEASE"),
     ("git config status.showUntrackedFiles no; touch new.rs", "?? new.rs"),
