@@ -31,6 +31,7 @@
 //! * [`Step::CleanUp`] starts only when every other step of the container has returned and its descendants are gone.
 //!   The ID stays in use until then, even if the end has been reported.
 //! * No deadline ends a launch. A container's deadlines, [`GRACE_PERIOD`] and [`REPORT_TIMEOUT`], start when it begins to end.
+//!   Both expire early if a descendant's report falls due.
 //! * [`Effect::Lingers`] precedes every report of an end that does not wait for the cleanup.
 
 mod container;

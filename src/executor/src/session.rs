@@ -30,7 +30,8 @@ pub struct Session {
     connection: Connection,
     shutting_down: bool,
     unacknowledged: Vec<TaskStatus>,
-    last_update: Option<Instant>,
+    /// When the latest update was sent, unless the agent has answered since. Agents never acknowledge some repeated updates.
+    unanswered_since: Option<Instant>,
     /// Zero without checkpointing.
     recovery_timeout: Duration,
 }
@@ -45,7 +46,7 @@ impl Session {
             connection: Connection::Disconnected,
             shutting_down: false,
             unacknowledged: Vec::new(),
-            last_update: None,
+            unanswered_since: None,
             recovery_timeout: Duration::ZERO,
         }
     }
@@ -70,6 +71,7 @@ impl Session {
     /// The agent answered SUBSCRIBE.
     pub fn subscribed(&mut self) {
         self.connection = Connection::Subscribed;
+        self.unanswered_since = None;
     }
 
     /// The agent is gone.
@@ -88,7 +90,7 @@ impl Session {
 
     /// Whether the agent is away or hangs, and may be restarted. An executor that exited now would lose its last statuses.
     pub(crate) fn expects_agent(&self, now: Now) -> bool {
-        let may_recover = self.last_update.is_some_and(|sent| now.instant.duration_since(sent) < self.recovery_timeout);
+        let may_recover = self.unanswered_since.is_some_and(|sent| now.instant.duration_since(sent) < self.recovery_timeout);
         (may_recover || !self.is_subscribed()) && !self.shutting_down
     }
 
@@ -116,7 +118,7 @@ impl Session {
     pub fn update(&mut self, now: Now, status: &mut TaskStatus) -> Call {
         status.uuid = Some(self.next_uuid());
         status.timestamp = Some(now.unix);
-        self.last_update = Some(now.instant);
+        self.unanswered_since = Some(now.instant);
         self.unacknowledged.push(status.clone());
         Call { update: Some(call::Update { status: status.clone() }), ..self.call(call::Type::Update) }
     }
@@ -124,6 +126,9 @@ impl Session {
     /// The status that is acknowledged; `None` if none with this UUID waits for that.
     pub fn acknowledged(&mut self, uuid: &Bytes) -> Option<TaskStatus> {
         let index = self.unacknowledged.iter().position(|status| status.uuid.as_ref() == Some(uuid))?;
+        if index + 1 == self.unacknowledged.len() {
+            self.unanswered_since = None;
+        }
         Some(self.unacknowledged.remove(index))
     }
 

@@ -295,6 +295,17 @@ fn the_last_status_waits_for_a_hung_agent_until_the_recovery_timeout() {
 }
 
 #[test]
+fn an_agent_that_answers_a_subscription_does_not_count_as_hung() {
+    let mut h = Harness::running("");
+    h.executor.session = h.executor.session.with_recovery_timeout(Std::from_secs(900));
+    h.input(Input::Reaped(EXITED));
+    h.executor.session.subscribed();
+    h.trace();
+    h.advance(60);
+    assert_eq!(h.trace(), ["exit 1"]);
+}
+
+#[test]
 fn the_last_status_waits_for_an_agent_that_is_down() {
     let mut h = Harness::running("");
     h.input(Input::Disconnected);
