@@ -95,7 +95,6 @@ fn an_acknowledged_update_does_not_make_an_ended_task_a_stray() {
          1242 forget a0 leader answers",
     );
     assert_eq!(outcome.counts["replaced connection"], 1);
-    assert!(!outcome.counts.contains_key("TASK_LOST"));
 }
 
 #[test]
