@@ -16,6 +16,7 @@ import pytest
 from harness import cluster as clusters
 from harness import http, hung, messages
 from harness.batch import Batch
+from harness.long import long
 from harness.sim_agent import ENDED
 from harness.tasks import command_task
 from harness.waiting import eventually
@@ -245,3 +246,19 @@ def test_an_executor_that_the_agent_does_not_know_ends_its_tasks(start):
     os.kill(executor, signal.SIGCONT)
     eventually(lambda: hung.is_gone(stubborn) and hung.is_gone(executor), 30, "the task and its executor have ended")
     assert "has not known this executor for the recovery timeout" in pods.executor_log.read_text()
+
+
+@long
+def test_tasks_that_finish_while_their_agent_hangs_are_finished_after_its_restart(start, tmp_path):
+    pods = start(executor_reregistration_timeout="8secs")
+    job = f"until [ -e {tmp_path}/end ]; do sleep 0.1; done"
+    pods.batch.start("command", job)
+    pods.launch("grouped", job)
+    pods.reaches("grouped", "TASK_RUNNING")
+    pods.agent.signal(signal.SIGSTOP)
+    (tmp_path / "end").touch()
+    time.sleep(63)  # The hang is longer than an executor's usual wait for an acknowledgement.
+    pods.agent.kill()
+    pods.agent.start()
+    pods.reaches("command", "TASK_FINISHED")
+    pods.reaches("grouped", "TASK_FINISHED")
