@@ -9,6 +9,8 @@ from typing import Any
 
 from harness import messages as wire
 from harness.cluster import Daemon, OurMaster
+from harness.pid_scheduler import PidScheduler
+from harness.waiting import eventually
 
 from .agents import Offers
 from .large.generator import Generator
@@ -43,6 +45,13 @@ def registration(master: Daemon, fleet: Generator, meter: Callable[[Any], float]
     return (meter(master) - before) / AGENTS
 
 
+def starting_tasks(scheduler: PidScheduler) -> set[str]:
+    """The scheduler acknowledges nothing, so no task reports a later state."""
+    starting = wire.make("mesos.TaskStatus", state="TASK_STARTING").state
+    statuses = [message.update.status for message in scheduler.received("StatusUpdateMessage")]
+    return {status.task_id.value for status in statuses if status.state == starting}
+
+
 def allocation_and_launch(master: CountedMaster) -> None:
     """A framework subscribes and is offered every agent, then launches one task on each."""
     offers = Offers(master)
@@ -56,11 +65,8 @@ def allocation_and_launch(master: CountedMaster) -> None:
             task = dict(name="t", task_id={"value": f"t{number}"}, slave_id=offer.slave_id, command={"value": "true"})
             launch = {"type": "LAUNCH", "launch": {"task_infos": [task | {"resources": wire.resources(1, 32, role="counted")}]}}
             scheduler.call("ACCEPT", accept={"offer_ids": [offer.id], "operations": [launch], "filters": {"refuse_seconds": 3600.0}})
-        # Its calls are handled in order, so this is answered after the last launch.
-        scheduler.call("RECONCILE", reconcile={"tasks": [{"task_id": {"value": f"t{AGENTS - 1}"}}]})
-        status = scheduler.wait("StatusUpdateMessage", seconds=600).update.status
-        assert status.state == wire.make("mesos.TaskStatus", state="TASK_STAGING").state, status
-        print(f"  {'a task is launched on it':34}{(master.instructions() - before) / AGENTS:12,.0f}")
+        eventually(lambda: len(starting_tasks(scheduler)) == AGENTS, 600, "all tasks are starting", interval=0.5)
+        print(f"  {'a task on it reports TASK_STARTING':34}{(master.instructions() - before) / AGENTS:12,.0f}")
     finally:
         offers.peer.close()
 
