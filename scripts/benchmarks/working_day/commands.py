@@ -54,7 +54,7 @@ def compare(title: str, first: Side, second: Side) -> int:
 
 def compare_with_upstream(title: str, workload: Workload) -> int:
     assert (ORACLE / "bin/python").exists(), f"no Apache Mesos 1.11.0 in {ORACLE}"
-    return compare(title, Side("1.11.0", OracleMaster, workload), Side("This build", OurMaster, workload))
+    return compare(title, Side("1.11.0", OracleMaster, workload), Side("Mesos in Rust", OurMaster, workload))
 
 
 def day() -> int:
@@ -76,7 +76,7 @@ def day_frameworks() -> int:
 
 def day_secure() -> int:
     plain = Workload(AGENTS, (rows.CONNECT, *rows.ALL_ROWS))
-    return compare("This build with and without TLS, authentication and ACLs",
+    return compare("Mesos in Rust with and without TLS, authentication and ACLs",
                    Side("With", OurMaster, replace(plain, secure=True)), Side("Without", OurMaster, plain))
 
 
@@ -94,7 +94,7 @@ def day_scaling() -> int:
                       f"{MAX_GROWTH * 100:.0f} %" if is_limited else ""))
         if is_limited and growth > MAX_GROWTH:
             exceeded.append(per)
-    print_table(f"This build's CPU time by cluster size, without pings, {MEDIAN}",
+    print_table(f"Our master's CPU time by cluster size, without pings, {MEDIAN}",
                 ("Workload", "Unit", *(side.name for side in sides), "Growth", "Limit"), lines)
     if exceeded:
         print(f"\nThe cost per {' and per '.join(exceeded)} grows by more than the limit.")

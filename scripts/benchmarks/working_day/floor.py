@@ -101,6 +101,6 @@ def floor() -> int:
             lines.append((row, amount(row, kernel), amount(row, user), amount(row, day.costs[row]), f"{kernel / day.costs[row] * 100:.1f} %"))
     finally:
         peer.close()
-    print_table(f"CPU time of a minimal peer in Python (median of {ROUNDS}) and of this build (one run), with {AGENTS:,} agents",
-                ("Workload", "Floor: its kernel time", "Its user time", "This build", "Floor's share"), lines)
+    print_table(f"CPU time of a minimal peer in Python (median of {ROUNDS}) and of our master (one run), with {AGENTS:,} agents",
+                ("Workload", "Floor: its kernel time", "Its user time", "Our master", "Floor's share"), lines)
     return 0
