@@ -239,6 +239,16 @@ def test_a_failed_build_or_a_checkout_that_changes_leaves_the_earlier_output(pub
         assert publisher.files() == before
 
 
+def test_the_earlier_output_returns_after_a_run_was_killed_while_replacing_it(publisher):
+    publisher.release()
+    before = publisher.files()
+    work = publisher.out.with_name(f".{publisher.out.name}.partial")
+    work.mkdir()
+    publisher.out.rename(work / "old")
+    publisher.release("--check")
+    assert publisher.files() == before
+
+
 @pytest.mark.parametrize("stop", [signal.SIGTERM, signal.SIGKILL], ids=["terminated", "killed"])
 def test_a_stopped_run_leaves_nothing_in_the_next_one(publisher, stop):
     process = publisher.start(during_build="sleep 600")
