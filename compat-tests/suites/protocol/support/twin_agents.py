@@ -18,6 +18,9 @@ from .twins import JSON, essence
 
 TERMINAL = {"TASK_FINISHED", "TASK_FAILED", "TASK_KILLED", "TASK_ERROR", "TASK_LOST", "TASK_DROPPED", "TASK_GONE"}
 RESOURCES = "cpus:64;mem:65536;disk:100000;ports:[31000-32000]"
+#: Only our agent adds this to a status (docs/differences.md).
+CONTAINERIZER_ADVICE = ("; none of the agent's --containerizers can run it: "
+                        "a container of type DOCKER needs 'docker' in that flag, and any other task needs 'mesos'")
 SHOWN = ["/state", "/containers", "/monitor/statistics", "/files/debug"]
 READ = ["GET_STATE", "GET_AGENT", "GET_FRAMEWORKS", "GET_EXECUTORS", "GET_TASKS", "GET_CONTAINERS", "GET_OPERATIONS", "GET_RESOURCE_PROVIDERS"]
 # What no two agents have in common, and what is measured.
@@ -109,6 +112,7 @@ class Twin:
 
     def essence(self, text):
         """What of an answer must not differ."""
+        text = text.replace(CONTAINERIZER_ADVICE, "")
         text = re.sub(rf'"port": ?{self.agent.port}\b', '"port":"<port>"', steady(text, **self.names_of()))
         text = LOGS.sub(r"\g<1>0", OWN.sub(lambda found: found.group().partition(":")[0] + ":0", text))
         try:
