@@ -112,6 +112,9 @@ def test_a_framework_is_authorized_with_the_claims_of_its_subscription(tmp_path)
     set_policy(plugin, {"builders": [rule(False, "run_tasks", "root"), *EVERYTHING], "ops": []})
     with master_with(plugin, names, http_framework_authenticators=names.name, authenticate_http_frameworks="true") as master:
         with contextlib.closing(SimAgent(master.address, task_reply="TASK_RUNNING")) as agent, framework(master, principal="ops") as scheduler:
+            # Unlike a real agent, the simulated one does not retry while a plug-in is starting.
+            plugin.wait_ready(master)
+            names.wait_ready(master)
             agent.register()
             offer = scheduler.subscribe().offers(seconds=60)[0]
             scheduler.launch([offer], [as_user(user, offer, user) for user in ("root", "www")])
