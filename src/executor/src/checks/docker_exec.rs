@@ -4,6 +4,7 @@
 //! outage. Docker cannot end a command, so a variable marks its processes and the executor kills them.
 
 use std::collections::BTreeMap;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::{Duration, Instant};
 
 use docker::Docker;
@@ -55,6 +56,10 @@ enum Daemon {
     Available { next_ping: Instant },
     Unavailable(Outage),
 }
+
+// The public type `Checks` promises these traits. The error in an `Outage` lacks them, but is only ever displayed.
+impl UnwindSafe for Daemon {}
+impl RefUnwindSafe for Daemon {}
 
 impl Daemon {
     fn ping(socket: &str, deadline: Instant) -> Daemon {
