@@ -24,6 +24,8 @@ def run(*command: str | pathlib.Path) -> str:
 
 def install(package: str, system: str, root: pathlib.Path) -> None:
     run("cp", "-a", system, root)
+    # It has paths of the build machine.
+    (root / "var/log/bootstrap.log").unlink(missing_ok=True)
     run("dpkg", f"--root={root}", "--log=/dev/null", "--force-unsafe-io", "--install", package)
     if (root / "usr/bin/docker").exists():
         return
