@@ -53,7 +53,9 @@ def starting_tasks(scheduler: PidScheduler) -> set[str]:
 
 
 def allocation_and_launch(master: CountedMaster) -> None:
-    """A framework subscribes and is offered every agent, then launches one task on each."""
+    """A framework subscribes and is offered every agent, then launches one task on each.
+
+    Agents repeat an unacknowledged update after 10 s, so the last row is too high if the launches take longer."""
     offers = Offers(master)
     try:
         before = master.instructions()
