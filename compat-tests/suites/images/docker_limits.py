@@ -1,5 +1,6 @@
 """The limits of a framework's executor in Docker follow its tasks, with either of Docker's cgroup drivers."""
 
+import contextlib
 import os
 import pathlib
 import subprocess
@@ -7,7 +8,7 @@ import subprocess
 import pytest
 
 from formats.machine import own_network
-from harness import cgroups, dockerd
+from harness import cgroups, dockerd, http
 from harness.cgroups import V2, disposable
 from harness.cluster import BIN_DIR
 from harness.docker_tasks import HOST_FILES, container
@@ -35,9 +36,7 @@ def driver(request):
         daemon.stop()
 
 
-def add_task(node, name, cpus, mem):
-    """Returns the name of the executor's Docker container."""
-
+def launch(node, name, cpus, mem):
     def operations(offer):
         info = container(volumes=HOST_FILES)
         task = custom_task(name, offer, node.batch.scheduler.framework_id, "v0_executor.py", cpus=cpus, mem=mem, container=info)
@@ -45,7 +44,16 @@ def add_task(node, name, cpus, mem):
         return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
 
     node.batch.accept(operations)
+
+
+def running_container(node, name):
+    """Returns the name of the executor's Docker container."""
     return "mesos-" + node.reaches(name, "TASK_RUNNING")["container_status"]["container_id"]["value"]
+
+
+def add_task(node, name, cpus, mem):
+    launch(node, name, cpus, mem)
+    return running_container(node, name)
 
 
 def limits(name):
@@ -86,3 +94,43 @@ def test_an_executor_grows_with_its_tasks_across_a_restart_of_the_agent_and_a_re
         node.batch.scheduler.call("TEARDOWN")
         node.agent.until(lambda: not node.agent.state()["frameworks"], 60, "the executor has ended")
         eventually(lambda: driver != "systemd" or not list(DROP_INS.glob("docker-*.scope.d")), 60, "nothing is left for systemd")
+
+
+@contextlib.contextmanager
+def agent_with_slow_docker(directory, command):
+    """Docker's `command` creates the file `waiting`, and then waits for the file `proceed`."""
+    client = directory / "docker"
+    client.write_text(f"""#!/bin/sh
+case "$*" in *" {command} "*)
+  touch {directory}/waiting
+  until [ -e {directory}/proceed ]; do sleep 0.05; done
+esac
+exec docker "$@"
+""")
+    client.chmod(0o755)
+    flags = {"containerizers": "docker", "docker": client, "docker_socket": dockerd.SOCKET, "cgroups_enable_cfs": "true"}
+    with linux_agent(None, **flags, executor_registration_timeout="10mins") as node:
+        try:
+            yield node
+        finally:
+            (directory / "proceed").touch()
+
+
+def test_an_executor_that_registers_before_docker_reports_its_start_gets_the_limits_of_all_its_tasks(driver, tmp_path):
+    with agent_with_slow_docker(tmp_path, "inspect --type=container") as node:
+        launch(node, "small", 0.4, 96)
+        node.logs("Got registration for executor")
+        launch(node, "large", 0.5, 512)
+        node.logs("Queued task 'large'")
+        (tmp_path / "proceed").touch()
+        name = running_container(node, "large")
+        assert limits(name)[1:] == [100000, 640 << 20]
+        (found,) = http.get_json(node.agent.address, "/containers")
+        assert found["statistics"]["mem_limit_bytes"] == 640 << 20
+
+
+def test_a_task_can_be_killed_while_docker_hangs_at_the_start_of_its_executor(driver, tmp_path):
+    with agent_with_slow_docker(tmp_path, "run") as node:
+        launch(node, "killed", 0.4, 96)
+        eventually((tmp_path / "waiting").exists, 30, "the agent calls `docker run`")
+        node.kill("killed")

@@ -403,6 +403,15 @@ fn isolators_get_no_update_before_they_have_prepared_the_container() {
 }
 
 #[test]
+fn an_update_waits_until_docker_has_started_the_container() {
+    let mut d = Driver::default();
+    d.launch_until("c", Runtime::Docker, Some(Step::Fork));
+    assert_eq!(d.update("c"), "");
+    assert!(d.done("c", Step::Fork).ends_with("Update c"));
+    assert_eq!(d.done("c", Step::Update), "reply Done");
+}
+
+#[test]
 fn signal_0_reaches_only_a_running_container_and_ends_none() {
     let mut d = Driver::running(&["p"]);
     d.launch_until("p.a", Runtime::Mesos, Some(Step::Fetch));

@@ -45,6 +45,12 @@ impl Container {
         }
     }
 
+    /// An update would have nothing to change yet. Docker creates the cgroups during [`Step::Fork`], and the executor can
+    /// register and ask for its tasks before that step has found them.
+    fn is_creating_cgroups(&self) -> bool {
+        self.is_in(Step::Prepare) || (self.runtime == Runtime::Docker && self.is_in(Step::Fork))
+    }
+
     /// A task's terminal status waits for the answer, so that its resources are free when the master offers them.
     /// An ending container therefore still applies updates, or answers them after its cleanup or once it lingers.
     pub(super) fn advance_updates(&mut self, out: &mut Output) {
@@ -58,8 +64,7 @@ impl Container {
                 .extend(all.map(|ticket| Effect::Reply(ticket, Reply::Done)));
         } else if !self.updates.queued.is_empty()
             && !self.is_in(Step::Update)
-            // Isolators refuse to update a container that they have not prepared.
-            && !self.is_in(Step::Prepare)
+            && !self.is_creating_cgroups()
             && self.state != State::CleaningUp
         {
             self.updates.running = std::mem::take(&mut self.updates.queued);
