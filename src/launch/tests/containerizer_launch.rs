@@ -1,7 +1,8 @@
 //! The program `mesos-containerizer launch`, started as an agent starts it.
 
 use std::io::{PipeWriter, Write, pipe};
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 
@@ -300,4 +301,18 @@ fn usage_lists_the_subcommands() {
     assert!(text(&output.stdout).ends_with("Available subcommands:\n    help\n    launch\n    mount\n    network-cni-setup\n\n"));
     let output = Command::new(PROGRAM).args(["help", "launch"]).output().unwrap();
     assert!(text(&output.stderr).contains("--launch_info=VALUE"), "{output:?}");
+}
+
+#[test]
+fn a_failure_and_its_line_break_are_one_write() {
+    // A datagram socket keeps the boundaries of writes.
+    let (reader, writer) = UnixDatagram::pair().unwrap();
+    let info = r#"{"command":{"shell":false,"value":"/missing"}}"#;
+    let mut command = Command::new(PROGRAM);
+    command.arg("launch").env("MESOS_CONTAINERIZER_LAUNCH_INFO", info);
+    command.stderr(OwnedFd::from(writer)).status().unwrap();
+    reader.set_nonblocking(true).unwrap();
+    let mut first = [0; 200];
+    let length = reader.recv(&mut first).unwrap();
+    assert_eq!(text(&first[..length]), "Failed to execute '/missing': No such file or directory\n");
 }

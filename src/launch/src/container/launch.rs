@@ -35,7 +35,9 @@ pub fn execute(flags: &LaunchFlags) -> i32 {
     let _ = nix::sys::prctl::set_name(c"mesos-containerizer");
     let Err(Failure(text)) = try_execute(flags);
     if !text.is_empty() {
-        eprintln!("{text}");
+        // The executor logs to the same file, and `eprintln!` would write the line break separately.
+        let line = format!("{text}\n");
+        eprint!("{line}");
     }
     supervise::exit(1)
 }
