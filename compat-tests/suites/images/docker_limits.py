@@ -13,6 +13,7 @@ from harness.cgroups import V2, disposable
 from harness.cluster import BIN_DIR
 from harness.docker_tasks import HOST_FILES, container
 from harness.linux_agent import linux_agent
+from harness.long import long
 from harness.tasks import custom_task
 from harness.waiting import eventually
 
@@ -98,12 +99,15 @@ def test_an_executor_grows_with_its_tasks_across_a_restart_of_the_agent_and_a_re
 
 @contextlib.contextmanager
 def agent_with_slow_docker(directory, command):
-    """Docker's `command` creates the file `waiting`, and then waits for the file `proceed`."""
+    """Docker's `command` creates the file `waiting`, and then waits for the file `proceed`. It fails when the test ends."""
     client = directory / "docker"
     client.write_text(f"""#!/bin/sh
 case "$*" in *" {command} "*)
   touch {directory}/waiting
-  until [ -e {directory}/proceed ]; do sleep 0.05; done
+  until [ -e {directory}/proceed ]; do
+    [ ! -e {directory}/ended ] || exit 1
+    sleep 0.05
+  done
 esac
 exec docker "$@"
 """)
@@ -113,7 +117,7 @@ exec docker "$@"
         try:
             yield node
         finally:
-            (directory / "proceed").touch()
+            (directory / "ended").touch()
 
 
 def test_an_executor_that_registers_before_docker_reports_its_start_gets_the_limits_of_all_its_tasks(driver, tmp_path):
@@ -134,3 +138,15 @@ def test_a_task_can_be_killed_while_docker_hangs_at_the_start_of_its_executor(dr
         launch(node, "killed", 0.4, 96)
         eventually((tmp_path / "waiting").exists, 30, "the agent calls `docker run`")
         node.kill("killed")
+
+
+@long
+def test_a_task_can_be_killed_while_its_registered_executor_waits_for_docker(driver, tmp_path):
+    with agent_with_slow_docker(tmp_path, "inspect --type=container") as node:
+        launch(node, "kept", 0.4, 96)
+        node.logs("Got registration for executor")
+        launch(node, "killed", 0.5, 512)
+        node.logs("Queued task 'killed'")
+        node.kill("killed")
+        (tmp_path / "proceed").touch()
+        assert limits(running_container(node, "kept"))[1:] == [50000, 128 << 20]
