@@ -3,12 +3,11 @@
 import pathlib
 import shutil
 import ssl
-import subprocess
 from typing import Any
 
 import pytest
 
-from . import cluster as clusters, http
+from . import cluster as clusters, http, pki
 
 
 @pytest.fixture(scope="module")
@@ -18,14 +17,10 @@ def certificates(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
         pytest.skip("the program openssl is not installed")
     directory = tmp_path_factory.mktemp("certificates")
 
-    def openssl(*arguments: Any) -> None:
-        subprocess.run(["openssl", *arguments], cwd=directory, check=True, capture_output=True)
-    openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "ca.key", "-out", "ca", "-days", "30", "-subj", "/CN=authority")
-    (directory / "names").write_text("subjectAltName=DNS:localhost,IP:127.0.0.1")
-    openssl("req", "-newkey", "rsa:2048", "-nodes", "-keyout", "key", "-out", "request", "-subj", "/CN=localhost")
-    openssl("x509", "-req", "-in", "request", "-CA", "ca", "-CAkey", "ca.key", "-CAcreateserial", "-out", "certificate",
-            "-days", "30", "-extfile", "names")
-    openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "other.key", "-out", "other", "-days", "30", "-subj", "/CN=localhost")
+    pki.issue(directory / "ca", "authority", pki.CA)
+    pki.issue(directory / "certificate", "localhost", pki.leaf(), ca=directory / "ca")
+    (directory / "certificate.key").rename(directory / "key")
+    pki.issue(directory / "other", "localhost", "basicConstraints=critical,CA:TRUE\n")
     return directory
 
 
