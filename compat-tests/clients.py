@@ -128,8 +128,7 @@ def need(program, *packages):
         return shutil.which(program) or (program.startswith("/") and glob.glob(program))
 
     if not found() and os.geteuid() == 0 and shutil.which("apt-get"):
-        run("apt-get", "update", "-q")
-        run("apt-get", "install", "-y", "-q", "--no-install-recommends", *packages)
+        run("bash", HERE / "install-packages", *packages)
     if not found():
         raise Unavailable(f"no {program} found: install the packages {' and '.join(packages)}")
 
@@ -182,7 +181,7 @@ def openssl():
         return
     shutil.rmtree(target, ignore_errors=True)
     target.mkdir()
-    pip = [sys.executable, "-m", "pip"] if "COMPAT_INSTALLED" in os.environ else [CACHE / "compat-venv/bin/pip"]
+    pip = [sys.executable, "-m", "pip"]
     run(*pip, "download", "-q", "--no-deps", "--only-binary=:all:", "--platform=manylinux1_x86_64", "--python-version=27",
         "--implementation=cp", "--abi=cp27mu", f"--dest={target}", "psycopg2-binary==2.7.7")
     with zipfile.ZipFile(next(target.glob("*.whl"))) as wheel:

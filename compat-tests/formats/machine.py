@@ -15,7 +15,8 @@ import tempfile
 from collections.abc import Iterator
 from typing import Any
 
-from harness import dockerd, http
+from backports import tar_filter
+from harness import dockerd, http, privileges
 from harness.cluster import BIN_DIR, REPOSITORY, Daemon, OurAgent, OurMaster, scratch
 
 #: Checkpoints and links hold absolute paths.
@@ -43,12 +44,21 @@ if [ "$2" != 0 ]; then echo "$2" > /proc/sys/kernel/ns_last_pid; fi
 shift 2
 exec "$@"
 """
+#: Otherwise dockerd uses the machine's daemon.json and containerd.
+HIDE_MACHINES_DOCKER = """set -e
+for directory in /etc/docker /run/containerd; do
+  if [ -d $directory ]; then mount -t tmpfs none $directory; fi
+done
+exec "$@"
+"""
 
 
 def why_not() -> str | None:
     """Why there can be no such machine here."""
     missing = [program for program in ("unshare", "ip") if not shutil.which(program)]
-    return "a network of its own needs root" if os.geteuid() else f"not installed: {', '.join(missing)}" if missing else None
+    if missing:
+        return f"not installed: {', '.join(missing)}"
+    return privileges.why_not(*privileges.Privilege)
 
 
 @contextlib.contextmanager
@@ -121,7 +131,9 @@ class Docker(Inhabitant):
     def start(self) -> "Docker":
         dockerd.DIRECTORY, dockerd.SOCKET = self.directory, self.directory / "docker.sock"
         where = HOME / "docker"
-        self.spawn(["dockerd", "--data-root", where / "data", "--exec-root", where / "exec", "-H", f"unix://{where}/docker.sock", "-p", where / "pid",
+        self.spawn(["sh", "-c", HIDE_MACHINES_DOCKER, "sh",
+                    "dockerd", "--data-root", where / "data", "--exec-root", where / "exec",
+                    "-H", f"unix://{where}/docker.sock", "-p", where / "pid",
                     "--bridge=none", "--iptables=false", "--ip6tables=false", "--ip-forward=false"], {})
         self.until_up(lambda: not subprocess.run(["docker", "-H", f"unix://{dockerd.SOCKET}", "info"], capture_output=True).returncode, 60, "answers")
         dockerd.make_image()
@@ -216,7 +228,7 @@ def unpack(archive: pathlib.Path, rebooted: bool = False, disk: pathlib.Path | N
     about = json.loads(archive.with_name(archive.name.replace(".tar.gz", ".json")).read_text())
     machine = Machine(about["flags"], 2 if rebooted else 1, disk)
     with tarfile.open(archive) as tar:
-        tar.extractall(machine.directory, filter="fully_trusted", numeric_owner=True)
+        tar.extractall(machine.directory, **tar_filter("fully_trusted"), numeric_owner=True)
         for entry in tar:
             for header, value in entry.pax_headers.items():
                 if header.startswith(ATTRIBUTE):

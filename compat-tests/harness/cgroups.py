@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from . import privileges
 from .waiting import eventually
 
 HIERARCHIES = pathlib.Path("/sys/fs/cgroup")
@@ -31,8 +32,8 @@ def matching(pattern: str) -> list[pathlib.Path]:
 
 def why_not() -> str | None:
     """Why containers cannot have cgroups here."""
-    if os.geteuid():
-        return "cgroups need root"
+    if reason := privileges.why_not(*privileges.Privilege):
+        return reason
     missing = [name for name in CONTROLLERS if not os.access(hierarchy(name), os.W_OK)]
     if V2:
         missing += sorted({"cpu", "memory", "pids"} - set((HIERARCHIES / "cgroup.controllers").read_text().split()))

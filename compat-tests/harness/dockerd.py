@@ -8,7 +8,9 @@ import shutil
 import subprocess
 import tempfile
 
+from . import privileges
 from .cluster import SCRATCH
+from .containerd import Containerd
 from .waiting import eventually
 
 DIRECTORY = SCRATCH / f"dockerd-{os.getpid()}"
@@ -18,13 +20,14 @@ CALLS = DIRECTORY / "calls"
 IMAGE = "compat/busybox:1"
 BUSYBOX = "/bin/busybox"
 BRIDGE, ADDRESS = f"compat{os.getpid()}", "10.78.0.1/24"
-NEEDED = {"docker": "docker.io", "dockerd": "docker.io", "ip": "iproute2"}
+NEEDED = {"docker": "docker.io", "dockerd": "docker.io", "containerd": "containerd",
+          "ip": "iproute2"}
 
 
 def why_not():
     """Why no docker daemon can be started here."""
-    if os.geteuid():
-        return "a docker daemon needs root"
+    if reason := privileges.why_not(*privileges.Privilege):
+        return reason
     missing = {package for program, package in NEEDED.items() if not shutil.which(program)}
     if not pathlib.Path(BUSYBOX).exists() or subprocess.run(["ldd", BUSYBOX], capture_output=True).returncode == 0:
         missing.add("busybox-static")  # the other busybox needs libraries, which the image has not
@@ -95,7 +98,11 @@ class Dockerd:
         with open(DIRECTORY / "log", "ab") as log:
             for change in (["link", "add", BRIDGE, "type", "bridge"], ["address", "add", ADDRESS, "dev", BRIDGE]):
                 subprocess.run(["ip", *change], stderr=log)
-        self.options = options
+        # The machine's daemon.json could contradict the options.
+        (DIRECTORY / "daemon.json").write_text("{}")
+        self.containerd = Containerd(DIRECTORY / "containerd")
+        self.options = [f"--config-file={DIRECTORY}/daemon.json",
+                        f"--containerd={self.containerd.socket}", *options]
         self.resume()
         make_image()
         return self
@@ -126,6 +133,7 @@ class Dockerd:
     def clean_up(self):
         self.process.terminate()
         self.process.wait(30)
+        self.containerd.close()
         for line in reversed(pathlib.Path("/proc/self/mounts").read_text().splitlines()):
             if line.split()[1].startswith(f"{DIRECTORY}/"):
                 subprocess.run(["umount", "--lazy", line.split()[1]], check=True)

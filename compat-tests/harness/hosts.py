@@ -44,6 +44,7 @@ mount -t proc proc proc
 mount -t sysfs -o ro sysfs sys
 mount --rbind /dev dev
 mkdir -p var/lib/docker
+rm -f etc/docker/daemon.json
 for directory in run var/lib/docker sys/fs/cgroup; do mount -t tmpfs -o mode=755 none $directory; done
 for kind in "${@:2}"; do
   if [ -z "$kind" ]; then

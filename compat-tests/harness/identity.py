@@ -3,12 +3,15 @@
 For a cluster that somebody else runs, kit/ sets COMPAT_HOST, COMPAT_NAME, COMPAT_ROLE and COMPAT_CLUSTER (its host names and
 addresses); an engineer may set COMPAT_HOST, COMPAT_USER and COMPAT_CREDENTIALS (`principal:secret`)."""
 import os
+import pwd
 
 HOST = os.environ.get("COMPAT_HOST", "127.0.0.1")
 CREDENTIALS = os.environ.get("COMPAT_CREDENTIALS", "")
 FRAMEWORK_CREDENTIALS = os.environ.get("COMPAT_FRAMEWORK_CREDENTIALS", "")  # if frameworks have another principal
 AGENT_CREDENTIALS = os.environ.get("COMPAT_AGENT_CREDENTIALS", "")  # if agents have another HTTP password
-USER = os.environ.get("COMPAT_USER", "root")
+# The kit's default is root: the current user may not exist on somebody else's machines.
+IS_KIT = "COMPAT_INSTALLED" in os.environ or "COMPAT_MASTERS" in os.environ
+USER = os.environ.get("COMPAT_USER") or ("root" if IS_KIT else pwd.getpwuid(os.getuid()).pw_name)
 NAME = os.environ.get("COMPAT_NAME", "")
 READ_ONLY = "COMPAT_READ_ONLY" in os.environ
 VERSION = os.environ.get("COMPAT_VERSION", "1.11.0")  # of a cluster or a build of others

@@ -13,6 +13,7 @@ import zipfile
 import pytest
 from google.protobuf import json_format
 
+from .identity import USER
 from . import messages
 from .cluster import BIN_DIR, CACHE, REPOSITORY, plain_environment
 from .driver import Driver, LineProcess
@@ -128,7 +129,7 @@ class JavaDriver(Driver):
     """SteeredScheduler, with the calls and events of the native driver."""
 
     def __init__(self, master, implicit=True, credential=None, variables=None, **framework):
-        self.framework, self.framework_id = dict(dict(user="root", name="java"), **framework), None
+        self.framework, self.framework_id = dict(dict(user=USER, name="java"), **framework), None
         proof = [bare("Credential", credential)] if credential else []
         LineProcess.__init__(self, command("SteeredScheduler", master, bare("FrameworkInfo", self.framework), int(implicit), *proof),
                              dict(environment(), **variables or {}))
@@ -156,7 +157,7 @@ class JavaV1Scheduler(LineProcess):
     """SteeredV1Scheduler on V0Mesos or V1Mesos; events have the names of the API's types."""
 
     def __init__(self, library, master, **framework):
-        framework = base64.b64encode(messages.encode(messages.make("mesos.v1.FrameworkInfo", **dict(dict(user="root", name=library), **framework))))
+        framework = base64.b64encode(messages.encode(messages.make("mesos.v1.FrameworkInfo", **dict(dict(user=USER, name=library), **framework))))
         super().__init__(command("SteeredV1Scheduler", library, master, framework.decode()), environment())
         self.framework_id = self.wait("SUBSCRIBED")["subscribed"]["framework_id"]["value"]
 

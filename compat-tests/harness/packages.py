@@ -5,6 +5,7 @@ import pathlib
 import shutil
 import subprocess
 
+from . import privileges
 from .cluster import REPOSITORY, plain_environment
 
 PROGRAMS = ["mesos-master", "mesos-agent", "mesos", "mesos-execute", "mesos-local", "mesos-log", "mesos-preflight", "mesos-executor",
@@ -22,7 +23,9 @@ exec chroot {root}/all sh -ec "$0"
 
 
 def can_copy() -> bool:
-    return os.geteuid() == 0 and bool(shutil.which("dpkg-deb")) and "overlay" in open("/proc/filesystems").read()
+    if not privileges.allowed(privileges.MOUNTS):
+        return False
+    return bool(shutil.which("dpkg-deb")) and "overlay" in open("/proc/filesystems").read()
 
 
 def make(directory: pathlib.Path, programs: pathlib.Path, formats: str = "deb") -> str:

@@ -1,7 +1,6 @@
 """Makes the root mount shared, as systemd does on real hosts. What an agent mounts then propagates into its running containers."""
 
 import ctypes
-import os
 import pathlib
 import subprocess
 
@@ -17,7 +16,7 @@ def is_shared() -> bool:
 
 def enter() -> None:
     """Moves this process to a mount namespace with a shared root, unless it has one or may not mount. Call it before any thread starts."""
-    if is_shared() or os.geteuid() != 0 or ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
+    if is_shared() or ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
         return
     # This fails in a chroot, whose root is no mount. The suite hidden_volumes then says so.
     subprocess.run(["mount", "--make-rshared", "/"], capture_output=True, check=False)

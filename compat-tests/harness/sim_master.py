@@ -1,6 +1,7 @@
 """A simulated master over the wire: it admits one agent and speaks the master's half of the protocol to it."""
 import uuid as uuids
 
+from .identity import USER
 from .messages import decode, encode, internal, resources
 from .peer import Peer
 
@@ -46,7 +47,7 @@ class SimMaster:
 
     def framework(self, aware=True, checkpoint=False):
         capabilities = ["MULTI_ROLE", "RESERVATION_REFINEMENT", "TASK_KILLING_STATE"] + (["PARTITION_AWARE"] if aware else [])
-        return dict(user="root", name="f", id={"value": f"{uuids.uuid4()}-0000"}, roles=["dev"], checkpoint=checkpoint,
+        return dict(user=USER, name="f", id={"value": f"{uuids.uuid4()}-0000"}, roles=["dev"], checkpoint=checkpoint,
                     capabilities=[{"type": c} for c in capabilities])
 
     def run(self, framework, task_id="t", command="sleep 1000", launch_executor=True, pid="", sender="master", task=None):

@@ -40,6 +40,15 @@ def conda() -> str | None:
     return next(filter(None, (shutil.which(name) for name in names if name)), None)
 
 
+def why_not() -> str | None:
+    """Why Apache Mesos 1.11.0 cannot be installed here."""
+    if os.uname().machine != "x86_64":
+        return "SKIPPED: Apache Mesos 1.11.0 as a peer: it was released only for x86-64"
+    if not (installed_python2() or conda()):
+        return "SKIPPED: Apache Mesos 1.11.0 as a peer: it needs micromamba, conda or Python 2.7"
+    return None
+
+
 def python2(prefix: str) -> str:
     """This machine's Python 2.7, or one from conda-forge installed in `prefix`."""
     if found := installed_python2():

@@ -48,8 +48,7 @@ def main(target):
         return
     target.mkdir(parents=True, exist_ok=True)
     if any(subprocess.run(["dpkg", "-s", p], capture_output=True).returncode for p in PACKAGES):
-        run("apt-get", "update", "-q")
-        run("apt-get", "install", "-y", "-q", *PACKAGES)
+        run("bash", pathlib.Path(__file__).resolve().parents[1] / "install-packages", *PACKAGES)
     if not list(target.glob("*.orig.tar.*")):
         fetch_source(target)
     tarball = next(iter(target.glob("*.orig.tar.*")), None)

@@ -2,7 +2,8 @@
 
 import dataclasses
 import pathlib
-import tomllib
+
+from backports import read_toml
 
 from .ledger import expression
 from .outcomes import Case
@@ -16,6 +17,8 @@ class Expected:
 
     elsewhere: list[str]
     machine: dict[str, str]
+    #: The names in `machine` that a strict run may lack too.
+    tolerated: list[str]
 
     def missing(self, case: Case) -> str | None:
         """What the machine lacks for this skipped case."""
@@ -30,19 +33,24 @@ def fits(pattern: str, case: Case) -> bool:
 
 
 def read() -> Expected:
-    found = tomllib.loads(PATH.read_text())
-    return Expected(found["elsewhere"]["reasons"], found["machine"])
+    found = read_toml(PATH)
+    return Expected(found["elsewhere"]["reasons"], found["machine"], found["strict"]["tolerated"])
 
 
 JUDGED = "skipped, which skips.toml does not expect: "
 
 
-def judge(cases: list[Case]) -> None:
+def judge(cases: list[Case], strict: bool = False) -> None:
     """Makes failures of the skips that nobody expects."""
     expected = read()
     for case in cases:
         if case.outcome == "skipped" and not expected.allows(case):
             case.outcome, case.reason = "failed", JUDGED + case.reason
+
+        lacking = expected.missing(case) if case.outcome == "skipped" else None
+        if strict and lacking and lacking not in expected.tolerated:
+            case.outcome = "failed"
+            case.reason = f"skipped, but --strict requires {lacking}: {case.reason}"
 
 
 def not_shown(cases: list[Case]) -> dict[str, list[Case]]:

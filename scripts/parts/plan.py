@@ -6,12 +6,16 @@ import json
 import math
 import pathlib
 import re
-import tomllib
+import sys
 from collections.abc import Iterator
 from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TESTS = ROOT / "compat-tests"
+sys.path.append(str(TESTS))
+
+from backports import read_toml  # noqa: E402
+
 MAX_MINUTES = 45
 CORES = 2
 UNTIMED_SECONDS = 20
@@ -76,7 +80,7 @@ def of_groups(table: dict[str, Any], suites: dict[str, str]) -> Iterator[Part]:
 
 
 def read(suites: dict[str, str]) -> list[Part]:
-    table = tomllib.loads(pathlib.Path(__file__).with_name("parts.toml").read_text())
+    table = read_toml(pathlib.Path(__file__).with_name("parts.toml"))
     singles = [Part(name, script, **fields) for script in ("compat", "soak") for name, fields in table[script].items()]
     return [*of_groups(table, suites), *singles]
 

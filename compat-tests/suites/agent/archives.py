@@ -14,7 +14,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
-from harness import cluster as clusters
+from harness import cluster as clusters, privileges
 
 pytestmark = pytest.mark.ours_only("runs the fetcher itself, which Apache Mesos from PyPI lacks")
 
@@ -147,7 +147,7 @@ def test_an_archive_may_fill_a_volume_that_is_a_link(place: Path) -> None:
     assert (place / "volume/file").read_text() == "text"
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="other users need root")
+@privileges.needs(privileges.USERS)
 @pytest.mark.parametrize("found", ["nothing", "a link", "another owner"])
 def test_a_cache_that_others_have_shaped_is_left_alone(place: Path, found: str) -> None:
     cache, precious = place / "cache", place / "precious"

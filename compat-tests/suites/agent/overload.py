@@ -9,7 +9,7 @@ import socket
 import subprocess
 
 import pytest
-from harness import cluster as clusters
+from harness import cluster as clusters, privileges
 from harness import http
 from harness.cgroups import hierarchy
 from harness.cluster import under
@@ -18,7 +18,7 @@ from harness.sim_agent import ENDED
 from harness.tasks import custom_task
 
 pytestmark = pytest.mark.ours_only("an agent of 1.11.0 ends, or starts everything at once")
-as_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root")
+as_root = privileges.needs(privileges.MOUNTS)
 FULL_SIZE = bool(os.environ.get("COMPAT_FULL_SIZE"))
 TASKS, CONNECTIONS, ROUNDS, SANDBOXES = (10_000, 3000, 10, 5000) if FULL_SIZE else (40, 1100, 2, 20)
 

@@ -8,6 +8,7 @@ import uuid
 
 import pytest
 
+from harness.identity import USER
 from harness import http, java
 from harness.driver import LineProcess
 from harness.tasks import command_task, custom_task
@@ -141,7 +142,7 @@ def test_a_java_scheduler_of_the_v1_api_runs_kills_and_reconciles(cluster, libra
 
 
 def test_v0mesos_updates_the_framework_and_suppresses_and_revives_single_roles(cluster):
-    info = dict(user="root", name="roles", roles=["a", "b"], capabilities=[{"type": "MULTI_ROLE"}])
+    info = dict(user=USER, name="roles", roles=["a", "b"], capabilities=[{"type": "MULTI_ROLE"}])
     scheduler = java.JavaV1Scheduler("V0Mesos", cluster.master.address, **info)
 
     def suppressed():

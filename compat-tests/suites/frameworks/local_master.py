@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import bindings, java
+from harness import bindings, java, privileges
 from harness.cluster import BIN_DIR, Cluster, plain_environment, scratch
 from harness.driver import Driver, LineProcess
 from harness.long import long
@@ -117,7 +117,7 @@ def test_two_clusters_run_at_once_without_root(start, home):
         (home / directory).mkdir()
         for name in names:
             shutil.copy(BIN_DIR / name, home / directory)
-    user = {} if os.geteuid() else {"USER_ID": "65534"}
+    user = {"USER_ID": "65534"} if privileges.allowed(privileges.USERS) else {}
     schedulers = [start(MESOS_NATIVE_LIBRARY=str(home / "lib/libmesos.so"), **user) for _ in range(2)]
     for scheduler in schedulers:
         scheduler.wait("TASK_RUNNING", seconds=60)

@@ -7,7 +7,7 @@ import sys
 import pytest
 from kazoo.security import make_acl, make_digest_acl
 
-from harness import http, java
+from harness import http, java, privileges
 from harness.cluster import BIN_DIR, REPOSITORY, plain_environment, scratch
 from harness.driver import Driver
 from harness.election import agent, enter, path  # noqa: F401
@@ -112,7 +112,7 @@ def test_who_may_create_below_a_node_need_not_read_it(path, enter, daemons):  # 
 
 
 @pytest.mark.skipif(not os.environ.get("COMPAT_LONG"), reason="long: set COMPAT_LONG=1, as scripts/compat does")
-@pytest.mark.skipif(os.geteuid() != 0, reason="a network of its own needs root")
+@privileges.needs(privileges.NETWORKS)
 def test_names_that_take_longer_than_a_session_are_found(target):
     if missing():
         pytest.skip(missing())

@@ -1,18 +1,13 @@
 """containerd, as a service of its own, is stopped under running Docker tasks. The Docker daemon still responds to pings."""
 
-import contextlib
 import os
-import pathlib
 import re
-import signal
-import subprocess
-import tempfile
 
 import pytest
 
 from formats.machine import own_network
 from harness import dockerd
-from harness.cluster import SCRATCH
+from harness.containerd import Containerd
 from harness.docker_tasks import REASON, container
 from harness.linux_agent import linux_agent
 from harness.long import long
@@ -22,49 +17,14 @@ pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.
 HAS_PIDFD_STATUS = [int(number) for number in re.findall(r"\d+", os.uname().release)[:2]] >= [6, 15]
 
 
-class Containerd:
-    def __init__(self, directory):
-        self.directory = directory
-        self.socket = directory / "socket"
-        (directory / "config").write_text('version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n')
-        self.start()
-
-    def start(self):
-        self.socket.unlink(missing_ok=True)
-        paths = [f"--{name}={self.directory / name}" for name in ("config", "root", "state")]
-        self.process = subprocess.Popen(["containerd", "--log-level=error", f"--address={self.socket}", *paths])
-        eventually(self.socket.exists, 60, "containerd listens")
-
-    def close(self):
-        self.process.terminate()
-        self.process.wait(60)
-
-    @contextlib.contextmanager
-    def stopped(self):
-        self.close()
-        try:
-            yield
-        finally:
-            self.start()
-
-    @contextlib.contextmanager
-    def hung(self):
-        """Calls wait, as those of a current Docker do for a stopped containerd."""
-        self.process.send_signal(signal.SIGSTOP)
-        try:
-            yield
-        finally:
-            self.process.send_signal(signal.SIGCONT)
-
-
 @pytest.fixture(scope="module")
 def containerd():
-    with own_network(), tempfile.TemporaryDirectory(dir=SCRATCH) as directory, contextlib.closing(Containerd(pathlib.Path(directory))) as made:
+    with own_network():
         try:
-            daemon = dockerd.Dockerd().start(f"--containerd={made.socket}", "--live-restore")
+            daemon = dockerd.Dockerd().start("--live-restore")
         except dockerd.Unavailable as why:
             pytest.skip(str(why))
-        yield made
+        yield daemon.containerd
         # Only a restart tells the daemon of the exits that it has missed.
         daemon.process.kill()
         daemon.process.wait()

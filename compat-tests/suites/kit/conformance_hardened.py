@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from harness import cgroups, cluster as clusters, http
+from harness import cgroups, cluster as clusters, http, privileges
 from harness.long import long
 from suites.kit.support.conformance import run
 
@@ -34,8 +34,7 @@ def credentials(path, *principals, secret="hush"):
 @pytest.fixture
 def start(target, daemons):
     """Starts a cluster from the master's and the agent's flags, and returns the kit's --target."""
-    if os.geteuid():
-        pytest.skip("other users need root")
+    privileges.require(privileges.USERS)
     started, root = [], f"compat-hardened-{os.getpid()}"
 
     def make(master, agent, environment=None):

@@ -2,13 +2,12 @@
 
 import contextlib
 import json
-import os
 import signal
 from types import SimpleNamespace
 
 import pytest
 
-from harness import browser, http
+from harness import browser, http, privileges
 from harness.batch import Batch
 from harness.cli import Mesos
 from harness.cluster import OurAgent, OurMaster
@@ -19,7 +18,7 @@ from harness.v1_tasks import group
 pytestmark = [
     pytest.mark.ours_only("the manual is ours"),
     pytest.mark.needs("mesos", "mesos-master", "mesos-agent"),
-    pytest.mark.skipif(os.geteuid() != 0, reason="other users need root"),
+    privileges.needs(privileges.USERS),
 ]
 
 

@@ -187,7 +187,8 @@ def test_json_lines_of_master_and_agent_have_fields(master, daemons, schedulers)
     assert lines(agent, "stderr", container=container, message=f"Starting container {container}")
     line = lines(master, "stderr", status=200, principal="ops")[0]
     assert line["duration"] > 0 and line["timestamp"].endswith("-03:30")
-    assert datetime.datetime.fromisoformat(line["timestamp"]).timestamp() == pytest.approx(line["time"], abs=0.001)
+    stamp = datetime.datetime.strptime(line["timestamp"], "%Y-%m-%dT%H:%M:%S.%f%z")
+    assert stamp.timestamp() == pytest.approx(line["time"], abs=0.001)
     call(agent, "ops", "KILL_CONTAINER", container_id={"value": "absent"})
     assert [[line["call"], line["container"], line["status"]] for line in lines(agent)] == [["KILL_CONTAINER", "absent", 404]]
 

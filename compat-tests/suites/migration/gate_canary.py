@@ -168,7 +168,8 @@ def test_it_is_removed_from_a_new_leader(restarted):
     eventually(lambda: not site.agent.state()["frameworks"] and not frameworks(site), 120, "the canary is gone")
 
 
-@pytest.mark.skipif(bool(why_not()) or not shutil.which("busybox"), reason="needs root, cgroups and busybox")
+@pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
+@pytest.mark.skipif(not shutil.which("busybox"), reason="not installed: busybox")
 def test_it_runs_in_the_given_image(restarted, tmp_path):
     busybox = pathlib.Path(shutil.which("busybox")).read_bytes()
     images.forge(tmp_path, "box", ("bin", tarfile.DIRTYPE, None), ("bin/sh", tarfile.REGTYPE, busybox))

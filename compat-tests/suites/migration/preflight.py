@@ -1,10 +1,9 @@
 """mesos-preflight: whether a daemon of ours would start in the place of one that runs, of either kind."""
-import os
 import subprocess
 
 import pytest
 
-from harness import cluster as clusters
+from harness import cluster as clusters, privileges
 from harness.cluster import BIN_DIR, plain_environment
 from harness.preflight import preflight
 from harness.sim_agent import SimAgent
@@ -91,7 +90,7 @@ WITHOUT_CGROUPS = ["unshare", "--mount", "sh", "-ec", 'for file in /proc/cgroups
 
 
 @pytest.mark.ours_only("needs no Mesos")
-@pytest.mark.skipif(os.geteuid() != 0, reason="hiding control groups needs root")
+@privileges.needs(privileges.MOUNTS)
 @pytest.mark.parametrize("hierarchy", ["/sys/fs/cgroup", "/cgroup"])
 def test_what_the_machine_lacks_is_foreseen(tmp_path, hierarchy):
     def run(*program):

@@ -7,10 +7,11 @@ import subprocess
 
 import pytest
 
+from harness import privileges
 from harness.cluster import BIN_DIR, REPOSITORY, OurAgent, OurMaster, plain_environment
 
 pytestmark = [pytest.mark.ours_only("needs no Mesos"), pytest.mark.needs("mesos-preflight"),
-              pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root")]
+              privileges.needs(privileges.MOUNTS)]
 
 PRIVATE_FILES = f"""
 mkdir layers && mount -t tmpfs none layers

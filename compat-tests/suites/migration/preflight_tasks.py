@@ -1,11 +1,10 @@
 """`mesos-preflight` names the tasks that a restart of their agent would end, and prints JSON."""
 
 import json
-import os
 import subprocess
 
 import pytest
-from harness import cluster as clusters
+from harness import cluster as clusters, privileges
 from harness import messages
 from harness.batch import Batch
 from harness.cluster import BIN_DIR, plain_environment
@@ -82,7 +81,7 @@ def test_executors_are_named_if_the_agent_hides_its_tasks(start, tmp_path):
     assert causes(report(agent.process.pid)) == {"executor db": "short_recovery_timeout", "executor web": "no_checkpoint"}
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root")
+@privileges.needs(privileges.MOUNTS)
 def test_tasks_end_with_an_agent_that_is_pid_1_of_their_namespace(start):
     agent, _ = start(enter=["unshare", "--pid", "--mount-proc", "--kill-child"])
     assert causes(report("agent", *agent.arguments(), status=1)) == {"db": "agent_in_container"}

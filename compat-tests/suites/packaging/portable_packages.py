@@ -12,7 +12,7 @@ import ssl
 import subprocess
 
 import pytest
-from harness import cluster as clusters
+from harness import cluster as clusters, privileges
 from harness import http
 from harness.batch import Batch
 from harness.cluster import CACHE, REPOSITORY, plain_environment
@@ -20,7 +20,8 @@ from harness.long import long
 from harness.package_notices import assert_has_notices
 
 TOOLCHAIN = CACHE / "portable-toolchain"
-pytestmark = [long, pytest.mark.ours_only("the package is ours"), pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root"),
+pytestmark = [long, pytest.mark.ours_only("the package is ours"),
+              privileges.needs(privileges.MOUNTS),
               pytest.mark.skipif(not all(map(shutil.which, ["rpmbuild", "busybox", "openssl"])), reason="not installed: rpm, busybox or openssl"),
               pytest.mark.skipif(not (TOOLCHAIN / "packages").exists(), reason="no portable toolchain: compat-tests/clients.py says why")]
 #: What rpm 4.11 of CentOS 7 supports.

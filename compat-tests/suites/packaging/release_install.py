@@ -16,7 +16,7 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from formats.machine import GATEWAY, own_network
-from harness import cgroups, dockerd, http, machines, messages
+from harness import cgroups, dockerd, http, machines, messages, privileges
 from harness.batch import Batch
 from harness.cluster import REPOSITORY
 from harness.long import long
@@ -27,7 +27,8 @@ from harness.waiting import eventually
 from harness.zookeeper import ZooKeeper
 from suites.packaging.support.signing_keys import KEYRING, assert_checksums_are_signed_and_complete, make_key
 
-pytestmark = [long, pytest.mark.ours_only("the release is ours"), pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root")]
+pytestmark = [long, pytest.mark.ours_only("the release is ours"),
+              privileges.needs(privileges.MOUNTS)]
 CODENAMES = {"11": "bullseye", "12": "bookworm", "13": "trixie"}
 COMMIT_0_5_0 = "ff4c47e5"
 INSTALL_PAGE = "docs/operate/install.md"

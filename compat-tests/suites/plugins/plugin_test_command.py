@@ -9,6 +9,7 @@ import sys
 
 import pytest
 
+from harness import privileges
 from harness.cluster import BIN_DIR, REPOSITORY, plain_environment, scratch
 from harness.long import long
 from harness.plugin_command import PATIENT, REFUSED, blocks, checks, command, report, run
@@ -18,6 +19,7 @@ pytestmark = [pytest.mark.ours_only("Apache Mesos has no plug-in programs"), pyt
 # The isolators here keep their state in their own directory, and other tests run agents.
 SMALL = ["--force", "--burst=5", "--containers=5"]
 ALONE = ["unshare", "--pid", "--fork", "--mount-proc", "sh", "-c", '"$@"; exit $?', "sh"]
+UNPRIVILEGED = "nobody" if privileges.allowed(privileges.USERS) else None
 KINDS = ["HOOK", "ISOLATOR", "CONTAINER_LOGGER", "SECRET_RESOLVER", "RESOURCE_ESTIMATOR", "QOS_CONTROLLER", "HTTP_AUTHENTICATOR", "AUTHORIZER",
          "ALLOCATION_POLICY"]
 ISOLATOR = '''
@@ -135,7 +137,7 @@ def test_the_strict_priority_example_passes_for_a_user_other_than_root(temporary
     with open(BIN_DIR / "mesos-plugin", "rb") as program:
         output = subprocess.check_output(["mesos-plugin", "test", "mesos-strict-priority", "-ojson", PATIENT, *options], cwd=temporary,
                                          executable=f"/proc/self/fd/{program.fileno()}", pass_fds=[program.fileno()], env={},
-                                         user=None if os.geteuid() else "nobody")
+                                         user=UNPRIVILEGED)
     found = json.loads(output)
     assert (found["passed"], found["warnings"]) == (True, 0)
     assert messages(found)["Order"].startswith("Order of roles: shop = shop/web, batch.")
@@ -225,7 +227,7 @@ def test_an_isolator_gets_no_call_beside_an_agent_but_other_kinds_do(node_with, 
 
 
 @long
-@pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root")
+@privileges.needs(privileges.MOUNTS)
 def test_an_isolator_needs_no_force_without_an_agent_and_gets_its_namespaces(tmp_path):
     plugin = Plugin(tmp_path, "network", ["ISOLATOR"], '''
         def Prepare(request, context):
@@ -239,7 +241,7 @@ def test_an_isolator_needs_no_force_without_an_agent_and_gets_its_namespaces(tmp
 
 
 @long
-@pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root")
+@privileges.needs(privileges.MOUNTS)
 def test_an_isolator_gets_no_further_recover_once_an_agent_has_started(tmp_path):
     plugin = Plugin(tmp_path, "isolator", ["ISOLATOR"], '''
         import subprocess

@@ -5,7 +5,6 @@ The long cases mostly wait, so each runs its scenarios side by side, in a thread
 
 import concurrent.futures
 import contextlib
-import os
 import shutil
 import signal
 import threading
@@ -13,7 +12,7 @@ import time
 
 import pytest
 
-from harness import bindings, http, messages
+from harness import bindings, http, messages, privileges
 from harness.long import long
 from harness.takeover import RELEASED
 from harness.tasks import command_task
@@ -25,7 +24,8 @@ from suites.protocol.support.topology import network  # noqa: F401
 
 pytestmark = [
     pytest.mark.ours_only("1.11.0 waits for TCP; it takes part as a peer"),
-    pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("iptables"), reason="needs root and iptables"),
+    privileges.needs(privileges.MOUNTS, privileges.NETWORKS),
+    pytest.mark.skipif(not shutil.which("iptables"), reason="not installed: iptables"),
     *bindings.installed,
 ]
 

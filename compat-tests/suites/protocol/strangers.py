@@ -15,7 +15,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from harness import browser, http
+from harness import browser, http, privileges
 from harness import cluster as clusters
 from harness.cluster import under
 from harness.election import zookeeper  # noqa: F401
@@ -260,7 +260,7 @@ def test_a_name_that_no_guard_has_ends_the_start(own_master):
         own_master(disabled_guards="links")
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="a network of its own needs root")
+@privileges.needs(privileges.NETWORKS)
 def test_a_daemon_that_listens_beyond_loopback_says_what_anybody_can_do(daemons, master):
     alone, beyond = ["unshare", "--net"], {"ip": "0.0.0.0", "advertise_ip": "10.0.0.1", "hostname": "localhost"}
     agent = daemons(under(*alone)("10.0.0.1:5050", beyond)).start(wait=False)

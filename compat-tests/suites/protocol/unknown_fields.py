@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from harness.identity import USER
 from harness import bindings, http
 from harness.batch import Batch
 from harness.cluster import OurAgent, plain_environment
@@ -13,7 +14,7 @@ from harness.messages import encode, internal, make
 from harness.sim_master import SimMaster
 
 pytestmark = pytest.mark.ours_only("1.11.0 passes unknown fields on")
-FRAMEWORK = {"user": "root", "name": "fork"}
+FRAMEWORK = {"user": USER, "name": "fork"}
 TASK = {"name": "t", "task_id": {"value": "t"}}
 
 

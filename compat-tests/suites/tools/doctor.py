@@ -1,14 +1,13 @@
 """Each finding of `mesos doctor`, provoked on a live cluster, and what the other commands say about trouble."""
 
 import json
-import os
 import re
 import signal
 import subprocess
 
 import pytest
 
-from harness import browser, http
+from harness import browser, http, privileges
 from harness.batch import Batch
 from harness.cli import Mesos
 from harness.cluster import OracleAgent, OurAgent, OurMaster
@@ -200,7 +199,7 @@ def test_a_certificate_expires_until_it_is_renewed(daemons, tmp_path):
 
 
 @ours
-@pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root")
+@privileges.needs(privileges.MOUNTS)
 def test_an_agents_disk_fills(single, daemons, tmp_path):
     master, mesos = single
     (disk := tmp_path / "disk").mkdir()

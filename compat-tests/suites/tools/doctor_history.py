@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import os
 import re
 import shutil
 import signal
@@ -11,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import http
+from harness import http, privileges
 from harness.breakages import BREAKAGES, FAKETIME, NOBODY, black_hole, jobs, restart
 from harness.chance import randomness
 from harness.cluster import REPOSITORY, Cluster
@@ -27,7 +26,7 @@ QUICK = ["agent_hangs", "agent_has_a_wrong_secret", "executor_is_broken", "maint
 PRIVILEGED = [name for name in BREAKAGES if name.startswith(("firewall", "work_directory", "masters_core"))]
 CLOCKS = [name for name in BREAKAGES if "clock" in name]
 OTHERS = [name for name in BREAKAGES if name not in QUICK + PRIVILEGED + CLOCKS]
-NEEDS_ROOT = pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root")
+NEEDS_ROOT = privileges.needs(privileges.MOUNTS)
 NEEDS_IPTABLES = pytest.mark.skipif(not shutil.which("iptables"), reason="not installed: iptables")
 GROUPS = [
     pytest.param(QUICK, id="quick"),

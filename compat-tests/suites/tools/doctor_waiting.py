@@ -1,7 +1,6 @@
 """Doctor names work that may be waiting, full disks of volumes, and credentials without a secret. Its findings reach Prometheus."""
 
 import json
-import os
 import shutil
 import signal
 import subprocess
@@ -9,7 +8,7 @@ import time
 
 import pytest
 
-from harness import http
+from harness import http, privileges
 from harness.cli import Mesos
 from harness.cluster import OurAgent, OurMaster
 from harness.v1_tasks import NO_FILTER, dev, task
@@ -133,7 +132,7 @@ def small_disk(tmp_path):
     subprocess.run(["umount", "--lazy", path], check=True)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root")
+@privileges.needs(privileges.MOUNTS)
 @pytest.mark.needs("mesos-agent")
 def test_a_full_disk_for_volumes_is_named_once(target, small_disk, daemons):
     master = daemons(OurMaster()).start()

@@ -12,7 +12,7 @@ import textwrap
 
 import pytest
 from formats.machine import GATEWAY, own_network
-from harness import cluster as clusters
+from harness import cluster as clusters, privileges
 from harness import http
 from harness.batch import Batch
 from harness.cluster import BIN_DIR, REPOSITORY
@@ -61,8 +61,9 @@ def boot():
 @pytest.fixture(scope="module")
 def packages(tmp_path_factory):
     """By their suffixes."""
-    if os.geteuid() or not (shutil.which("rpmbuild") and shutil.which("debootstrap")):
-        pytest.skip("not installed: rpm, debootstrap; or not root")
+    privileges.require(privileges.MOUNTS)
+    if not (shutil.which("rpmbuild") and shutil.which("debootstrap")):
+        pytest.skip("not installed: rpm, debootstrap")
     directory = tmp_path_factory.mktemp("packages")
     make(directory, BIN_DIR, "deb,rpm,tar,image")
     yield {path.suffix: path for path in directory.iterdir()}

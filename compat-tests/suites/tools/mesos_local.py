@@ -1,7 +1,6 @@
 """`mesos-local` starts whatever an earlier run left, and says why when it cannot."""
 
 import json
-import os
 import shutil
 import signal
 import socket
@@ -10,7 +9,7 @@ import subprocess
 import pytest
 
 from formats.machine import GATEWAY, own_network
-from harness import http
+from harness import http, privileges
 from harness.cluster import BIN_DIR, Cluster, agent_active, plain_environment
 from harness.local_cluster import as_user, local, temporary  # noqa: F401
 
@@ -89,7 +88,7 @@ def test_a_second_cluster_in_the_same_directory_is_refused(local):  # noqa: F811
     run_task(first)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="other users need root")
+@privileges.needs(privileges.USERS)
 @pytest.mark.parametrize("users", [("root", "nobody"), ("nobody", "root")], ids="-".join)
 def test_two_users_take_turns(local, temporary, users):  # noqa: F811
     for name in ["mesos-local", "mesos-execute", *Cluster.HELPERS]:
@@ -101,7 +100,7 @@ def test_two_users_take_turns(local, temporary, users):  # noqa: F811
         assert cluster.process.wait(60) == 0
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="other users need root")
+@privileges.needs(privileges.USERS)
 def test_images_names_everything_that_is_missing(temporary):  # noqa: F811
     command = [shutil.copy(BIN_DIR / "mesos-local", temporary), "--images", "--quiet", "--ip=127.0.0.1", "--port=0", f"--work_dir={temporary}/work"]
     done = subprocess.run(command, env={"PATH": str(temporary)}, **as_user("nobody"), capture_output=True, text=True, timeout=60)
@@ -110,7 +109,7 @@ def test_images_names_everything_that_is_missing(temporary):  # noqa: F811
     assert not (temporary / "work").exists()
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="a network of its own needs root")
+@privileges.needs(privileges.NETWORKS)
 @pytest.mark.parametrize("ip, warns", [("127.0.0.1", False), (GATEWAY, True)])
 def test_an_open_address_is_reported_even_with_quiet(local, ip, warns):  # noqa: F811
     with own_network():

@@ -7,6 +7,7 @@ import threading
 import time
 from collections.abc import Callable
 
+from harness.identity import USER
 from harness.batch import Json
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
@@ -17,7 +18,7 @@ class BusyFramework:
 
     def __init__(self, leader: Callable[[], str | None], name: str = "busy", **framework: object) -> None:
         self.leader, self.stopping = leader, threading.Event()
-        self.framework: Json = {"name": name, "user": "root", "checkpoint": True, "failover_timeout": 86400.0, **framework}
+        self.framework: Json = {"name": name, "user": USER, "checkpoint": True, "failover_timeout": 86400.0, **framework}
         #: By task ID.
         self.statuses: dict[str, list[Json]] = collections.defaultdict(list)
         self.served: set[str] = set()

@@ -8,6 +8,7 @@ import subprocess
 from collections.abc import Callable
 from typing import Any
 
+from harness.identity import USER
 from harness import http
 from harness.batch import Batch, Json
 from harness.cli import Mesos
@@ -67,7 +68,7 @@ class Migration(OwnCluster, Gate):
         Gate.__init__(self, directory, self.master.address)
 
     def framework(self, name: str, **more: Any) -> Batch:
-        batch = Batch(self.master.address, name, principal="p", failover_timeout=1000.0, user="root", **more)
+        batch = Batch(self.master.address, name, principal="p", failover_timeout=1000.0, user=USER, **more)
         # 1.4 ignores the roles that a subscription suppresses.
         batch.scheduler.call("SUPPRESS")
         offers = [offer for event in batch.scheduler.of_type("OFFERS") for offer in event["offers"]["offers"]]

@@ -11,6 +11,7 @@ import tarfile
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from harness.identity import USER
 from harness import cluster as clusters
 from harness import http, images, messages
 from harness.batch import Batch, Json
@@ -57,7 +58,7 @@ class MigratingCluster:
         self.leader: Any = None
         self.agent: Any = None
         self.batch: Any = None
-        self.framework: Json = {"principal": "p", "failover_timeout": 1000.0, "user": "root"}
+        self.framework: Json = {"principal": "p", "failover_timeout": 1000.0, "user": USER}
         busybox = pathlib.Path(str(shutil.which("busybox"))).read_bytes()
         applets = [(f"bin/{name}", tarfile.SYMTYPE, "sh") for name in ("mkfifo", "test")]
         images.forge(archives, "box", ("bin", tarfile.DIRTYPE, None), ("bin/sh", tarfile.REGTYPE, busybox), *applets)

@@ -1,7 +1,6 @@
 """Network namespaces whose programs send from another address than they advertise. They share the bridge of `own_network`."""
 
 import contextlib
-import os
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -12,6 +11,7 @@ from kazoo.exceptions import NoNodeError
 
 from formats.machine import BRIDGE, GATEWAY, own_network
 
+from harness import privileges
 from harness.zookeeper import ZooKeeper, closing, missing
 
 PREFIX = GATEWAY.removesuffix(".1")
@@ -110,8 +110,7 @@ class Network:
 
 @pytest.fixture
 def network() -> Iterator[Network]:
-    if os.geteuid() != 0:
-        pytest.skip("mounts and namespaces need root")
+    privileges.require(privileges.MOUNTS, privileges.NETWORKS)
     if missing() or not shutil.which("iptables"):
         pytest.skip(missing() or "not installed: iptables")
     with contextlib.ExitStack() as stack:

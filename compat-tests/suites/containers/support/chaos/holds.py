@@ -1,10 +1,10 @@
 """The ways to bring a task to a phase of its life, and to hold it there."""
 
 import dataclasses
-import enum
 from collections.abc import Callable
 from functools import partial
 
+from backports import StrEnum
 from harness import http
 from harness.batch import Json
 from harness.scripted_registry import digest, layer
@@ -14,7 +14,7 @@ from .node import Node
 from .workload import Kind, Task
 
 
-class Phase(enum.StrEnum):
+class Phase(StrEnum):
     PROVISIONING = "provisioning"
     PREPARING = "preparing"
     ISOLATING = "isolating"

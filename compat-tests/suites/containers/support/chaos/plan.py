@@ -1,13 +1,13 @@
 """Turns a seed into rounds. The same seed gives the same steps, but not the same timing."""
 
 import dataclasses
-import enum
 import itertools
 import random
 from collections.abc import Iterator, Sequence
 from signal import SIGKILL, SIGSTOP, SIGTERM, Signals
 from typing import TypeVar
 
+from backports import StrEnum
 from .holds import HOLDS
 from .workload import Kind
 
@@ -24,14 +24,14 @@ class Settings:
     holds: Sequence[str] = tuple(HOLDS)
 
 
-class KillTime(enum.StrEnum):
+class KillTime(StrEnum):
     BEFORE = "before the restart"
     DOWN = "while the agent is down"
     AFTER = "after the restart"
     RELEASED = "after the gates open"
 
 
-class Stage(enum.StrEnum):
+class Stage(StrEnum):
     """When a restarted agent gets another signal."""
 
     STARTUP = "during startup"

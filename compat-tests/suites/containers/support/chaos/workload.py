@@ -1,11 +1,11 @@
 """Tasks that record their starts and show whether their process lives, and the framework that runs them."""
 
-import enum
 import errno
 import os
 import time
 from collections.abc import Callable, Sequence
 
+from backports import StrEnum
 from harness import dockerd, messages, scripted_registry
 from harness.batch import Batch, Json
 from harness.sim_agent import ENDED
@@ -19,7 +19,7 @@ PATIENCE = 90
 SHARED_EXECUTOR = "shared"
 
 
-class Kind(enum.StrEnum):
+class Kind(StrEnum):
     COMMAND = "command"
     POD = "pod"
     GROUP = "group"

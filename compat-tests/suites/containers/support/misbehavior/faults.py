@@ -1,8 +1,9 @@
 """The columns of the matrix, and the switch that turns a fault on."""
 
-import enum
 import os
 import pathlib
+
+from backports import StrEnum
 
 #: The delay of each call to a slow program, in seconds.
 DELAY = 1
@@ -10,7 +11,7 @@ DELAY = 1
 HUGE_BYTES = 20 << 20
 
 
-class Fault(enum.StrEnum):
+class Fault(StrEnum):
     DOWN = "down_at_start"
     RESTARTS = "restarts"
     SLOW = "slow"
