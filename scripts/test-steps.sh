@@ -39,7 +39,7 @@ end() { # name
 
 # Without Python 2.7 there is no Apache Mesos 1.11.0: then ours is tested alone, and the end says so.
 has_oracle() {
-  python3 compat-tests/oracle/install.py --has-python
+  python3 compat-tests/oracle/install.py --possible
 }
 
 prepare() {
