@@ -3,6 +3,7 @@
 mod connection;
 mod http;
 pub mod relay;
+pub mod tls_settings;
 
 use std::os::fd::RawFd;
 use std::time::Duration;

@@ -12,6 +12,7 @@ mod config;
 mod expiry;
 mod handshake;
 mod host_cas;
+pub mod relay;
 mod reload;
 mod session;
 mod verify;

@@ -10,7 +10,7 @@ use super::http::{HttpError, Parser, Part, Side};
 use super::{Interest, Ready, relay};
 
 /// How long connecting to the agent may take.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Bytes that may wait to be written before the peer counts as dead.
 const MAX_UNSENT: usize = 64 * 1024 * 1024;
 

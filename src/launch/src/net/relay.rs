@@ -1,31 +1,62 @@
-//! Encrypted connections of programs without TLS: the program `mesos-tls-relay` beside them holds the other end.
+//! Encrypted connections of executors, which link no TLS library.
+//!
+//! One `mesos-tls-relay` serves all connections of a process, and starts before the first of them.
+//! Later connections need neither the program nor its certificates on disk. The protocol is
+//! described in `libprocess::tls::relay`.
 
+use std::collections::BTreeMap;
 use std::ffi::CStr;
-use std::io;
+use std::io::{self, IoSlice, Read};
 use std::net::{IpAddr, SocketAddr, TcpStream, UdpSocket};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::net::UnixStream;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
+
+use nix::errno::Errno;
+use nix::sys::socket::{ControlMessage, MsgFlags, sendmsg};
+
+use super::connection::CONNECT_TIMEOUT;
+use super::tls_settings;
 
 pub(crate) const PROGRAM: &str = "mesos-tls-relay";
 
-/// Whether the environment of this program asks for TLS.
-pub fn is_wanted() -> bool {
-    static WANTED: OnceLock<bool> = OnceLock::new();
-    let set = |name| std::env::var(name).is_ok_and(|value| value == "1" || value == "true");
-    *WANTED.get_or_init(|| set("LIBPROCESS_SSL_ENABLED") || set("SSL_ENABLED"))
+const CONNECTED: u8 = b'c';
+const ACCEPTED: u8 = b'a';
+
+/// The TLS variables, which apply to the whole process, as in libprocess.
+static SETTINGS: OnceLock<BTreeMap<String, String>> = OnceLock::new();
+
+/// The socket to the relay. The released functions of this module take no handle that could own it.
+static CONTROL: Mutex<Option<UnixStream>> = Mutex::new(None);
+
+/// Replaces the TLS variables of this process's environment. Call it before the first connection.
+pub fn configure(variables: BTreeMap<String, String>) {
+    SETTINGS.get_or_init(|| variables);
 }
 
-/// Connects to a server. That it does not answer shows in the connection's end.
+fn settings() -> &'static BTreeMap<String, String> {
+    SETTINGS.get_or_init(|| {
+        let mut variables = crate::environment::current();
+        variables.retain(|name, _| tls_settings::is_setting(name));
+        variables
+    })
+}
+
+/// Whether the settings of this program ask for TLS.
+pub fn is_wanted() -> bool {
+    tls_settings::is_on(settings(), "ENABLED")
+}
+
+/// Connects to a server. A failed handshake shows as the connection's end.
 pub fn connect(address: SocketAddr) -> io::Result<UnixStream> {
-    start(&["connect", &address.to_string()], Stdio::null())
+    encrypt(CONNECTED, &TcpStream::connect_timeout(&address, CONNECT_TIMEOUT)?)
 }
 
 /// Takes a connection that was accepted.
 pub fn accept(stream: TcpStream) -> io::Result<UnixStream> {
-    start(&["accept"], Stdio::from(OwnedFd::from(stream)))
+    encrypt(ACCEPTED, &stream)
 }
 
 /// The address from which this machine reaches the other one. Sends nothing.
@@ -58,12 +89,55 @@ fn library() -> Option<PathBuf> {
     std::fs::canonicalize(name.to_str().ok().filter(|name| name.starts_with('/'))?).ok()
 }
 
-fn start(arguments: &[&str], accepted: Stdio) -> io::Result<UnixStream> {
-    let program = program()?;
-    let (own, relay) = UnixStream::pair()?;
-    let started = Command::new(&program).args(arguments).stdin(OwnedFd::from(relay)).stdout(accepted).spawn();
-    let mut started = started.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", program.display())))?;
-    // So that it does not stay as a zombie.
-    std::thread::spawn(move || started.wait());
+/// Passes `socket` to the relay; returns the socket for the plain text.
+fn encrypt(side: u8, socket: &TcpStream) -> io::Result<UnixStream> {
+    let (own, plain) = UnixStream::pair()?;
+    let mut control = CONTROL.lock().unwrap_or_else(PoisonError::into_inner);
+
+    match control.as_ref().map(|control| send(control, side, &plain, socket)) {
+        // This is the first connection, or somebody has killed the relay.
+        None | Some(Err(Errno::EPIPE | Errno::ECONNRESET)) => {
+            let program = program()?;
+            let started = start(&program).map_err(|error| {
+                io::Error::new(error.kind(), format!("{}: {error}", program.display()))
+            })?;
+            send(control.insert(started), side, &plain, socket)?;
+        }
+        Some(sent) => sent?,
+    }
+
     Ok(own)
+}
+
+fn send(control: &UnixStream, side: u8, plain: &UnixStream, socket: &TcpStream) -> nix::Result<()> {
+    let descriptors = [plain.as_raw_fd(), socket.as_raw_fd()];
+    let rights = [ControlMessage::ScmRights(&descriptors)];
+    let flags = MsgFlags::MSG_NOSIGNAL | MsgFlags::MSG_DONTWAIT;
+    sendmsg::<()>(control.as_raw_fd(), &[IoSlice::new(&[side])], &rights, flags, None).map(drop)
+}
+
+/// Returns the socket to a relay that has read its files.
+fn start(program: &Path) -> io::Result<UnixStream> {
+    let mut environment = crate::environment::current();
+    environment.retain(|name, _| !tls_settings::is_setting(name));
+
+    let (mut control, input) = UnixStream::pair()?;
+    let mut relay = Command::new(program)
+        .arg("serve")
+        .env_clear()
+        .envs(environment)
+        .envs(settings())
+        .stdin(OwnedFd::from(input))
+        .stdout(Stdio::null())
+        .spawn()?;
+    // So that it does not stay as a zombie.
+    std::thread::Builder::new().spawn(move || relay.wait())?;
+
+    let mut response = String::new();
+    control.read_to_string(&mut response)?;
+    match response.as_str() {
+        "ready" => Ok(control),
+        "" => Err(io::Error::other("exited at its start; it must be of release 0.7.0 or later")),
+        _ => Err(io::Error::other(response)),
+    }
 }

@@ -1,10 +1,13 @@
-//! `mesos-tls-relay`: encrypts one connection for a program that cannot, as the `LIBPROCESS_SSL_*` variables say.
+//! `mesos-tls-relay`: encrypts the connections of an executor, as `LIBPROCESS_SSL_*` say.
 //!
 //! ```text
+//! mesos-tls-relay serve               all connections: see `libprocess::tls::relay`
 //! mesos-tls-relay connect IP:PORT     standard input: a socket of the program
 //! mesos-tls-relay accept              the same, and as standard output the connection that was accepted
 //! ```
-//! Executors start it, so that those without TLS need not load OpenSSL. It ends when either side closes.
+//! Executors start it, so that those without TLS need not load OpenSSL.
+//! Executors up to release 0.6.0 run `connect` or `accept` for each connection, also after an
+//! upgrade. Those modes end when either side closes.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,14 +19,21 @@ use tokio::net::{TcpStream, UnixStream};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    match runtime.and_then(|runtime| runtime.block_on(relay(&arguments))) {
+    match run(&arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("mesos-tls-relay {}: {error}", arguments.join(" "));
             ExitCode::FAILURE
         }
     }
+}
+
+fn run(arguments: &[String]) -> io::Result<()> {
+    if arguments == ["serve"] {
+        return libprocess::tls::relay::serve();
+    }
+
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(relay(arguments))
 }
 
 async fn relay(arguments: &[String]) -> io::Result<()> {
@@ -43,7 +53,7 @@ async fn relay(arguments: &[String]) -> io::Result<()> {
             let peer = accepted.peer_addr()?;
             tls.accept(TcpStream::from_std(accepted)?, peer).await?
         }
-        _ => return Err(invalid("usage: mesos-tls-relay connect IP:PORT | accept")),
+        _ => return Err(invalid("usage: mesos-tls-relay serve | connect IP:PORT | accept")),
     };
     // The program sees the end of its connection, and reports it. Standard error may be a task's.
     let _ = tokio::io::copy_bidirectional(&mut program, &mut peer).await;

@@ -12,7 +12,7 @@ use crate::Node;
 use crate::metrics::lock;
 
 /// The inode, size and change time of each file.
-type FileVersions = [Option<(u64, u64, i64, i64)>; 4];
+pub(super) type FileVersions = [Option<(u64, u64, i64, i64)>; 4];
 
 /// What was last read from the files.
 #[derive(Clone)]

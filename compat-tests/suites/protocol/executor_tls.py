@@ -1,0 +1,160 @@
+"""Executors set up TLS once, and then need no file and little CPU time to reach their agent."""
+
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+from harness import cgroups, guarded
+from harness.cluster import BIN_DIR, REPOSITORY
+from harness.long import long
+from harness.tls_cluster import HELPERS, site  # noqa: F401
+from harness.waiting import eventually
+
+# ruff: noqa: F811
+pytestmark = pytest.mark.needs("mesos-master", "mesos-agent", *HELPERS)
+our_executors = pytest.mark.ours_only("it tests our executors")
+both_apis = pytest.mark.parametrize("http", ["false", "true"], ids=["v0", "v1"])
+#: For cases that do not test speed.
+PATIENT = {"executor_reregistration_timeout": "8secs"}
+
+
+def relays(site):
+    program = os.fsencode(site.helpers / "mesos-tls-relay")
+    found = []
+    for path in pathlib.Path("/proc").glob("[0-9]*"):
+        try:
+            if (path / "cmdline").read_bytes().startswith(program):
+                found.append(int(path.name))
+        except OSError:
+            continue
+    return found
+
+
+def test_tasks_survive_a_restart_after_the_relay_and_the_certificates_are_deleted(site, target):
+    site.start(target, **PATIENT)
+    site.run(["command"])
+    site.run(["pod"], pod=True)
+
+    (site.helpers / "mesos-tls-relay").unlink()
+    shutil.rmtree(site.directory / "executor")
+    site.restart_agent()
+
+    assert len(relays(site)) == 2
+    site.assert_survived(["command", "pod"])
+    eventually(lambda: not relays(site), 60, "the relays have exited")
+
+
+@our_executors
+def test_certificates_that_are_renewed_in_place_take_effect(site):
+    site.start(**PATIENT)
+    site.run(["command"])
+    site.run(["pod"], pod=True)
+
+    site.stop_agent()
+    site.issue("agent", "new")
+    site.issue("executor", "new")
+    site.restart_agent()
+
+    site.assert_survived(["command", "pod"])
+
+
+@our_executors
+def test_a_half_renewed_certificate_and_a_sigterm_for_the_relay_end_nothing(site):
+    site.start(**PATIENT)
+    site.run(["task"])
+
+    shutil.copy(site.directory / "new.key", site.directory / "executor/own.key")
+    os.kill(*relays(site), signal.SIGTERM)
+    site.restart_agent()
+
+    site.assert_survived(["task"])
+
+
+@our_executors
+def test_a_relay_that_was_killed_is_replaced(site):
+    site.start(**PATIENT)
+    site.run(["task"])
+
+    os.kill(*relays(site), signal.SIGKILL)
+    site.restart_agent()
+
+    site.assert_survived(["task"])
+
+
+@our_executors
+def test_an_http_executor_gives_up_after_the_recovery_timeout(site):
+    site.start(http_command_executor="true", recovery_timeout="1secs")
+    site.run(["task"])
+
+    site.stop_agent()
+
+    eventually(lambda: not os.path.exists(f"/proc/{site.pid('task')}"), 60, "the task has ended")
+    eventually(lambda: not relays(site), 60, "the relay has exited")
+
+
+@our_executors
+def test_an_executor_names_the_key_that_it_cannot_read(site):
+    (site.directory / "executor/own.key").unlink()
+    site.start(executor_shutdown_grace_period="1secs")
+
+    site.batch.launch(["task"], "true")
+
+    assert site.batch.wait(["task"])[0]["state"] == "TASK_FAILED"
+    [stderr] = site.agent.work_dir.glob("slaves/*/frameworks/*/executors/task/runs/latest/stderr")
+    assert f"Could not load key file '{site.directory}/executor/own.key'" in stderr.read_text()
+
+
+@long
+@our_executors
+def test_running_executors_of_0_6_0_work_with_this_relay(site):
+    command = [REPOSITORY / "scripts/build-last-release", "c37a2cac"]
+    site.install(pathlib.Path(subprocess.check_output(command, text=True).strip()), *HELPERS)
+    site.start(**PATIENT)
+    site.run(["command"])
+    site.run(["pod"], pod=True)
+
+    site.install(BIN_DIR, *HELPERS)
+    site.restart_agent()
+
+    site.assert_survived(["command", "pod"])
+
+
+@pytest.fixture
+def cgroups_root():
+    if reason := cgroups.why_not():
+        pytest.skip(reason)
+
+    name = f"executor-tls-{os.getpid()}"
+    yield name
+    guarded.remove_cgroups(name)
+
+
+@long
+@our_executors
+@both_apis
+def test_20_restarts_lose_none_of_40_tasks_with_3_at_their_cpu_limit(cgroups_root, site, http):
+    # A bundle of this size takes longer to load than the agent waits for a busy task.
+    bundle = site.text_of("new") * 150
+    site.issue("executor", "old", bundle)
+    site.start(launcher="linux", isolation="cgroups/cpu", cgroups_enable_cfs="true",
+               cgroups_root=cgroups_root, resources="cpus:16;mem:8192", http_command_executor=http)
+
+    idle = [f"idle{number}" for number in range(37)]
+    busy = [f"busy{number}" for number in range(3)]
+    site.run(idle)
+    site.run(busy, "for i in 1 2 3 4; do while :; do :; done & done; wait")
+
+    for restart in range(20):
+        if restart == 10:
+            site.issue("executor", "old", bundle)
+        site.restart_agent()
+
+        site.batch.pump()
+        ended = [name for name in idle + busy if site.batch.states(name)[-1] != "TASK_RUNNING"]
+        assert not ended, f"after restart {restart}"
+
+    site.assert_survived(idle + busy)
