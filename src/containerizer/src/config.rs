@@ -15,7 +15,7 @@ use stout::{Bytes, Duration};
 
 use crate::host::cgroups::Settings;
 use crate::isolators::volume_csi::PluginVolumes;
-use crate::io::logger::Logger;
+use crate::io::logger::{Logger, LoggerHelper};
 use crate::{docker, provisioner};
 
 /// How containers' processes are started.
@@ -127,6 +127,8 @@ pub struct Config {
     pub heartbeat_interval: Duration,
     /// Where the output of containers goes.
     pub logger: Logger,
+    /// The helper of the journald logger and of logger plug-ins.
+    pub logger_helper: LoggerHelper,
     /// Resolves secret references.
     pub secret_resolver: Option<crate::SecretResolver>,
     /// Where `mesos-containerizer`, `mesos-io-switchboard` and `mesos-fetcher` are.

@@ -38,6 +38,9 @@ impl Containerizer {
     /// A containerizer that knows no containers, with the stream of notices. Fails if the machine lacks what launcher
     /// or isolators need.
     pub fn new(config: Config) -> Result<(Containerizer, mpsc::UnboundedReceiver<Notice>), String> {
+        let logger_helper = crate::LoggerHelper::open(&config.launcher_dir);
+        let config = Config { logger_helper, ..config };
+
         let (sender, receiver) = mpsc::unbounded_channel();
         Ok((Containerizer { driver: Driver::new(Steps::new(config)?, sender), sessions: Arc::default(), retired: Arc::default(), serves_calls: Default::default() }, receiver))
     }

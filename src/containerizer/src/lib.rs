@@ -75,7 +75,7 @@ pub use files::{checkpoint, paths, umask};
 pub use host::machine::Machine;
 pub use host::{cgroups, detect, gpu, launcher, process, program, spawn};
 pub use io::attach;
-pub use io::logger::{ExternalLogger, JournaldFlags, Logger, ask_logger};
+pub use io::logger::{ExternalLogger, JournaldFlags, Logger, LoggerHelper, ask_logger};
 pub use isolators::disk_du::Enforcement as DiskEnforcement;
 pub use isolators::disk_xfs::{XfsEnforcement, XfsSettings};
 pub use isolators::docker_volume::check_dvdcli;

@@ -7,6 +7,7 @@
 
 mod cleanup;
 pub(crate) mod confinement;
+pub(crate) mod executor_tls;
 mod fork;
 pub(crate) mod guard_notes;
 mod kill;

@@ -78,6 +78,7 @@ impl Place {
             collect_nested_sandboxes: false,
             heartbeat_interval: stout::Duration::from_secs(30),
             logger: containerizer::Logger::Sandbox,
+            logger_helper: containerizer::LoggerHelper::default(),
             secret_resolver: None,
             launcher_dir: self.root.join("bin"),
             runtime_dir: self.root.join("run"),

@@ -7,7 +7,8 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 use launch::environment as process_environment;
 use launch::log::{self, Severity};
 use nix::sys::signal::{SigSet, Signal};
-use stout::flags::{FlagSet, LoggingFlags, LoggingLevel, Outcome, Source, StandardFlags};
+use proto::json::Value;
+use stout::flags::{FlagSet, JsonObject, LoggingFlags, LoggingLevel, Outcome, Source, StandardFlags};
 
 use crate::{Environment, Failed, Session, UuidSource};
 use crate::clock::Now;
@@ -51,6 +52,22 @@ fn set_up_logging(flags: &LoggingFlags) -> Result<(), Failed> {
         LoggingLevel::Error => Severity::Error,
     };
     log::set_lowest((!flags.quiet).then_some(lowest));
+    Ok(())
+}
+
+/// Applies `--agent_tls_settings`.
+pub fn use_agent_tls(settings: Option<&JsonObject>) -> Result<(), Failed> {
+    let Some(settings) = settings else { return Ok(()) };
+
+    let mut variables = BTreeMap::new();
+    for (name, value) in &settings.0 {
+        let Value::String(value) = value else {
+            return Err(Failed(format!("'{name}' in --agent_tls_settings is not a string")));
+        };
+        variables.insert(name.clone(), value.clone());
+    }
+
+    launch::net::relay::configure(variables);
     Ok(())
 }
 

@@ -58,6 +58,10 @@ pub fn main(arguments: &[String]) -> i32 {
     if arguments.get(1).is_some_and(|mode| mode == relay::MODE) {
         return relay::main(&arguments[2..]);
     }
+
+    // Signals for the agent's process group must not end it. Older agents have done this already.
+    let _ = nix::unistd::setsid();
+
     let variables = environment::current();
     let read_file = &stout::flags::no_files;
     let source = Source { argv: arguments, environment: &variables, prefix: None, read_file };

@@ -104,6 +104,8 @@ pub(super) fn plan(
         collect_nested_sandboxes: flags.garbage.gc_non_executor_container_sandboxes,
         heartbeat_interval: flags.executors.http_heartbeat_interval,
         logger: modules.logger,
+        // The containerizer opens it when it starts.
+        logger_helper: containerizer::LoggerHelper::default(),
         secret_resolver: modules.secret_resolver,
         launcher_dir: if machine.is_local() {
             launcher_dir::find(flags)

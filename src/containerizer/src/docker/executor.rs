@@ -79,6 +79,7 @@ pub fn start_program(start: &Start) -> Result<Handle, String> {
     let directory = mountable(agent, &id.value, &config.directory)?;
     let mut arguments = vec![PROGRAM.to_owned()];
     arguments.extend(program_arguments(agent, settings, config, facts, &directory)?);
+    arguments.extend(tls_flag(start, Some(&agent.launcher_dir.join(PROGRAM))));
     let output = open_logs(start)?;
     let failed = |error: std::io::Error| format!("Failed to fork executor: {}", stout::strerror(&error));
     let null = std::fs::File::open("/dev/null").map_err(failed)?;
@@ -94,6 +95,18 @@ pub fn start_program(start: &Start) -> Result<Handle, String> {
     let handle = Handle::open(pid).map_err(failed);
     // Nobody else knows of it.
     handle.and_then(|handle| watched(request, pid).map(|()| handle)).inspect_err(|_| process::end_child(pid))
+}
+
+/// The flag with the agent's TLS settings. If `program` cannot get them, the status will say so.
+fn tls_flag(Start { request, logging, .. }: &Start, program: Option<&Path>) -> Option<String> {
+    let command = request.config.executor_info.as_ref()?.command.as_ref()?;
+    let executor = crate::steps::executor_tls::Executor {
+        program,
+        variables: &request.environment,
+        withheld: command.environment.as_ref(),
+        has_own_address: false,
+    };
+    executor.tls_flag(logging)
 }
 
 fn program_arguments(agent: &Config, settings: &Settings, config: &ContainerConfig, facts: &Facts, directory: &Path) -> Result<Vec<String>, String> {
@@ -144,6 +157,10 @@ fn start_client(start: &Start) -> Result<cli::Running, String> {
     let Invocation { words, input, environment, warnings } = command_line(agent, settings, &id.value, facts, request)?;
     for text in warnings {
         tracing::warn!("Container {}: {text}", id);
+    }
+    if facts.command_task {
+        // There is no flag for `--docker_mesos_image`, only the explanation.
+        tls_flag(start, None);
     }
     let output = open_logs(start)?;
     let mut command = cli::command(&words);

@@ -20,6 +20,8 @@ pub struct Program {
     /// Inode and time of its last change: an upgrade replaces it under a running agent.
     version: (u64, i64, i64),
     knows_guards: bool,
+    /// Whether it is a built-in executor that keeps the agent's TLS settings from its task.
+    pub takes_agent_tls: bool,
     sealed: OnceLock<File>,
 }
 
@@ -83,6 +85,7 @@ impl Program {
             path: path.to_owned(),
             version,
             knows_guards,
+            takes_agent_tls: contains(&file, launch::net::tls_settings::FLAG)?,
             sealed: OnceLock::new(),
         });
         known.insert(path.to_owned(), Arc::clone(&program));

@@ -22,6 +22,7 @@ use crate::files::sandbox::{self, Output};
 pub use external::ExternalLogger;
 pub use journald::JournaldFlags;
 pub use plugin::ask as ask_logger;
+pub use process::LoggerHelper;
 use process::{HELPER, Reader, Stream};
 
 /// The smallest size of a log file: a page of memory.
@@ -50,14 +51,21 @@ pub type Failure = Arc<OnceLock<String>>;
 #[derive(Debug, Default)]
 pub(crate) struct Logging {
     failure: Failure,
+    /// A likely cause of an early end, known at the launch.
+    note: OnceLock<String>,
     /// What the plug-in answered, between [`Logger::consult`] and [`Logger::open`].
     answer: Mutex<Option<Box<Result<plugin::Plans, plugins::Error>>>>,
 }
 
 impl Logging {
-    /// Names a failed logger in the message.
+    /// Adds `text` to the message of the container's termination.
+    pub(crate) fn note(&self, text: String) {
+        let _ = self.note.set(text);
+    }
+
+    /// Adds a failed logger and the note to the message.
     pub(crate) fn explain(&self, mut termination: ContainerTermination) -> ContainerTermination {
-        if let Some(failure) = self.failure.get() {
+        for failure in self.failure.get().into_iter().chain(self.note.get()) {
             termination.message = Some(termination.message.map_or_else(|| failure.clone(), |message| format!("{message}: {failure}")));
         }
         termination

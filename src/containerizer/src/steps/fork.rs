@@ -116,6 +116,7 @@ impl Fork {
             isolated,
             |config, isolated| launch_info::make(config, environment, isolated, around, sandbox),
         )?;
+        super::executor_tls::add_to_launch(&mut info, &config, &self.container.logging);
         secrets.give_to_executor(&mut info, resolved);
         let io = self.open_io()?;
         if let Some(terminal) = &io.terminal {

@@ -1,6 +1,6 @@
 //! The flags of `mesos-executor`.
 
-use stout::flags::{LoggingFlags, StandardFlags};
+use stout::flags::{JsonObject, LoggingFlags, StandardFlags};
 
 stout::flags! {
     /// What the agent wants of the task's process.
@@ -30,6 +30,9 @@ stout::flags! {
         tty_slave_path: Option<String>, Implemented;
         /// Comma-separated list of supplementary group IDs for the command.
         task_supplementary_groups: Option<Vec<u32>>, Implemented;
+        /// The agent's TLS variables, as a JSON object. The executor uses them instead
+        /// of its own, and does not pass them to the task.
+        agent_tls_settings: Option<JsonObject>, Implemented;
         /// Directory of the Mesos helper programs.
         launcher_dir: String = "/usr/local/libexec/mesos", Implemented;
     }

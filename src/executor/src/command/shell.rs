@@ -35,6 +35,7 @@ fn run(flags: &TaskFlags, mut variables: BTreeMap<String, String>) -> Result<i32
     let config = Config { shutdown_grace_period: environment.shutdown_grace_period, http };
     let executor = CommandExecutor::new(config, program::session(&environment)?);
     let settings = TaskSettings::parse(flags)?;
+    program::use_agent_tls(flags.agent_tls_settings.as_ref())?;
     let children = ChildSignals::new()?;
     // If this fails, the task ends with its command.
     let _ = nix::sys::prctl::set_child_subreaper(true);

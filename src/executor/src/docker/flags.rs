@@ -18,6 +18,9 @@ stout::flags! {
         sandbox_directory: Option<String>, Implemented;
         /// Path of the sandbox in the container.
         mapped_directory: Option<String>, Implemented;
+        /// The agent's TLS variables, as a JSON object. The executor uses them instead
+        /// of its own, and does not pass them to the task.
+        agent_tls_settings: Option<JsonObject>, Implemented;
         /// Directory of the Mesos helper programs.
         launcher_dir: Option<String>, Implemented;
         /// Variables for the container, as a JSON object.

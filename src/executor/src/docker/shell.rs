@@ -105,6 +105,7 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
     variables.remove("MESOS_EXECUTOR_AUTHENTICATION_TOKEN");
     let shutdown_grace_period = environment.shutdown_grace_period.max(flags.stop_timeout.unwrap_or(Duration::ZERO));
     let executor = DockerExecutor::new(shutdown_grace_period, program::session(&environment)?);
+    program::use_agent_tls(flags.agent_tls_settings.as_ref())?;
     let children = ChildSignals::new()?;
     let transport = v0::Driver::start(environment, Instant::now())?;
     let mut shell = Shell {

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
-use std::path::Path;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use launch::relay::{self, Plan};
@@ -20,6 +21,33 @@ use crate::host::spawn::Command;
 
 /// The helper program of the built-in loggers.
 pub(super) const HELPER: &str = "mesos-logrotate-logger";
+
+/// The helper that was installed when the agent started. A rollback replaces it under the running
+/// agent, and Apache's has no relay mode.
+#[derive(Debug, Clone, Default)]
+pub struct LoggerHelper(Option<Arc<File>>);
+
+impl LoggerHelper {
+    /// Keeps the program open, if it exists.
+    pub fn open(launcher_dir: &Path) -> Self {
+        Self(File::open(launcher_dir.join(HELPER)).ok().map(Arc::new))
+    }
+
+    /// The installed path while it is the same program, because a process is named after its path.
+    fn path(&self, launcher_dir: &Path) -> PathBuf {
+        let installed = launcher_dir.join(HELPER);
+        match &self.0 {
+            Some(file) if inode(file.metadata()) != inode(installed.metadata()) => {
+                format!("/proc/self/fd/{}", file.as_raw_fd()).into()
+            }
+            _ => installed,
+        }
+    }
+}
+
+fn inode(metadata: io::Result<std::fs::Metadata>) -> Option<(u64, u64)> {
+    metadata.ok().map(|file| (file.dev(), file.ino()))
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stream {
@@ -85,7 +113,7 @@ impl Reader<'_> {
         ];
         self.start(
             stream,
-            &self.agent.launcher_dir.join(HELPER),
+            &self.agent.logger_helper.path(&self.agent.launcher_dir),
             &arguments,
             &helper_environment(),
             &inherit,
@@ -109,13 +137,15 @@ impl Reader<'_> {
             null.as_raw_fd(),
             io::stderr().as_raw_fd(),
         ];
+        let is_logrotate = matches!(self.agent.logger, super::Logger::Logrotate(_));
         let command = Command {
             path,
             arguments,
             environment,
             standard,
             inherit,
-            session: true,
+            // The logrotate helper starts its session itself, and Apache's exits if it has one.
+            session: !is_logrotate,
         };
         let pid = crate::host::systemd::spawn_detached(self.agent, &command)?;
         let handle = Handle::open(pid)?;
