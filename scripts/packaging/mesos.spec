@@ -20,6 +20,8 @@ Provides: aventer-mesos = %{version}
 %define list_settings find %{settings_paths} -depth -print 2>/dev/null
 %define save_settings if [ -d %{settings} ]; then rm -rf %{settings}/*; %{list_settings} >%{settings}/list; cp -a --parents -t %{settings} %{settings_paths} 2>/dev/null || true; fi
 %define restore_settings if [ -f %{settings}/list ]; then %{list_settings} | grep -vxFf %{settings}/list | xargs -r -d '\\n' rm -d; (cd %{settings} && [ ! -d etc ] || cp -an etc/. /etc) || true; fi
+# Running executors of releases up to 0.6.0 start it for each connection, also after a rollback.
+%define relay /usr/libexec/mesos/mesos-tls-relay
 # Each Python 3 release has its own directory.
 %define add_to_python3 for site in /usr/lib/python3.*/site-packages; do [ ! -d $site ] || cp -p /usr/share/mesos/python/zz-mesos.pth $site; done
 # Agents do not need pkg-config, protobuf's headers or Python.
@@ -87,12 +89,15 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 %{add_to_python3}
 
 %preun
+ln -f %{relay} %{relay}.kept || true
 if [ "$1" -eq 0 ]; then
   %{save_settings}
 fi
 find /usr/share/mesos/python \( -name '*.py[co]' -o -name __pycache__ \) -delete || true
 
 %postun
+[ -e %{relay} ] || ln %{relay}.kept %{relay} || true
+rm -f %{relay}.kept
 if [ "$1" -eq 0 ]; then
   find %{kept} ! -type d -printf '/%%P\0' | xargs -0 rm -f
   %{restore_settings}

@@ -144,7 +144,7 @@ have_theirs
 package -i theirs.deb
 have_theirs
 test "$(readlink /usr/lib/libmesos.so)" = libmesos-1.11.0.so
-test -z "$(dpkg-divert --list '*mesos*')"
+test -z "$(dpkg-divert --list '*mesos*' | grep -v mesos-tls-relay)"
 package -i {package}
 have_theirs
 package -r mesos
