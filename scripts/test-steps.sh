@@ -1,10 +1,10 @@
 # What scripts/test and scripts/test-extra share. They set `logs` and source this file from the root of the repository.
 
-# The folders of compat-tests/suites that scripts/test leaves to scripts/test-extra.
-extra_folders=kit,packaging
+# A shell that has just installed rustup lacks the first, and most users lack the others.
+PATH=$PATH:${CARGO_HOME:-${HOME:-}/.cargo}/bin:/usr/sbin:/sbin
+[ -z "${CARGO_TARGET_DIR:-}" ] ||
+  export MESOS_BIN_DIR=${MESOS_BIN_DIR:-$(realpath -m "$CARGO_TARGET_DIR/debug")}
 
-rm -rf "$logs"
-mkdir -p "$logs"
 failed=()
 passed=0
 started=$SECONDS
@@ -37,18 +37,54 @@ end() { # name
   return $status
 }
 
-# Without Python 2.7 there is no Apache Mesos 1.11.0: then ours is tested alone, and the end says so.
+# Ctrl-C does not reach the steps in the background.
+end_tree() { # process
+  local children child
+  children=$(ps -o pid= --ppid "$1")
+
+  # The test runner ends its daemons itself.
+  if [[ $(ps -o args= "$1") != *compat-tests/run* ]]; then
+    for child in $children; do end_tree "$child"; done
+  fi
+  kill "$1" 2>/dev/null
+}
+trap 'for job in $(jobs -pr); do end_tree $job; done' EXIT
+
+# Without Apache Mesos 1.11.0, ours is tested alone, and the summary says so.
 has_oracle() {
-  python3 compat-tests/oracle/install.py --possible
+  [ -e .cache/oracle/.complete ]
 }
 
-prepare() {
+# Exits before anything is written, if the tests cannot run here.
+check_machine() { # arguments of scripts/install-test-dependencies...
+  local found directory
+  for directory in . .cache "$logs" "${CARGO_TARGET_DIR:-target}"; do
+    if [ -e "$directory" ] && [ ! -w "$directory" ]; then
+      echo "$directory is not writable. Take it over with: sudo chown -R $UID '$PWD'" >&2
+      exit 1
+    fi
+  done
+
+  found=$(scripts/install-test-dependencies "$@" | tee >(cat >&2)) || exit 1
+
+  rm -rf "$logs"
+  mkdir -p "$logs"
+  echo "$found" >"$logs/machine.log"
+}
+
+# Installs the tier's clients and Apache Mesos 1.11.0, which only CI requires.
+set_up() { # tier
   local target=ours
-  step "what the tests need" scripts/install-test-dependencies
-  ! has_oracle || target=upstream
-  begin set_up compat-tests/run --set-up --target=$target
-  step "programs" cargo build --workspace --locked --lib --bins --examples
-  step "Apache Mesos 1.11.0 and the clients of the black-box suite" end set_up
+  [ -z "${CI:-}" ] || target=upstream
+  compat-tests/run --set-up --tier="$1" --target=$target
+}
+
+build_programs() {
+  cargo build --workspace --locked --lib --bins --examples
+}
+
+stop_after_failure() {
+  [ ${#failed[@]} -eq 0 ] || finish
 }
 
 # At the lowest priority, because it runs beside the suites.
@@ -56,37 +92,37 @@ build_rust_tests() {
   nice -n 19 cargo build --workspace --lib --bins --examples --tests --locked
 }
 
-black_box() { # target, first port, workers, arguments of compat-tests/run...
-  local target=$1 first=$2 workers=$3
+black_box() { # name of the report, first port, workers, arguments of compat-tests/run...
+  local name=$1 first=$2 workers=$3
   shift 3
   COMPAT_PORTS=$first-$((first + workers * 500 - 1)) \
-    begin "$target" compat-tests/run --target="$target" --workers="$workers" --report-dir="$logs/$target" "$@"
-  echo "progress: $logs/$target.log"
-  end "$target"
+    compat-tests/run --workers="$workers" --report-dir="$logs/$name" ${CI:+--strict} "$@" 2>&1 |
+    tee -i "$logs/$name.suites.log"
 }
 
 not_shown() {
-  sed -n 's/^SKIPPED: //p' "$logs/tidy.log" "$logs/dependencies.log" "$logs/guest.log" 2>/dev/null
+  local report
+  cat "$logs"/{machine,set_up,tidy,dependencies,guest,without_root}.log 2>/dev/null |
+    sed -n '/^SKIPPED: /{ s///; /:$/N; p; }'
   # What tests say who end early for want of something, by the name of the test.
   awk '/^---- .* stdout ----$/ { name = $2 } /^SKIPPED/ { print name ": " $0 }' "$logs/rust.log" 2>/dev/null
-  has_oracle || echo "Apache Mesos 1.11.0 itself, beside which ours is tested: no Python 2.7 (PYTHON2)"
-  local target
-  for target in upstream ours; do
-    sed -n '/^could not be shown on this machine/,/^$/p' "$logs/$target/report.txt" 2>/dev/null | sed "1s/^/target $target: /; /^$/d"
+
+  for report in "$logs"/*/report.txt; do
+    sed -n '/^could not be shown on this machine/,/^$/p' "$report" 2>/dev/null |
+      sed "1s|^|$report: |; /^$/d"
   done
 }
 
 summary() {
-  local target name
+  local name causes
   echo
   echo "=== what could not be shown on this machine"
-  not_shown | grep . || echo "nothing: all was there"
+  not_shown | grep . || echo "nothing in the steps that ran"
   echo
   grep -sh '^UNSTEADY' "$logs/upstream/report.txt"
   # The causes again, for readers who see only the end: a run also fails for a skip, the ledger or a pytest process that breaks.
-  for target in upstream ours; do
-    grep -sahE '^(FAILED [^/]*::|ledger.toml: |ERROR suites/|INTERNALERROR|stopped early: |pytest exited )' "$logs/$target.log" | head -n 20 | cut -c1-300 | sed "s/^/$target: /"
-  done
+  causes='FAILED [^/]*::|ledger.toml: |ERROR suites/|INTERNALERROR|stopped early: |pytest exited '
+  grep -saHE -m 20 "^($causes)" "$logs"/{*.suites,without_root}.log | cut -c1-340
   echo "took $((SECONDS - started)) s"
   for name in "${failed[@]:-}"; do [ -n "$name" ] && echo "FAILED: $name"; done
   echo "steps: $passed passed, ${#failed[@]} failed"

@@ -35,11 +35,19 @@ jobs:
           micromamba=$(scripts/packaging/micromamba)
           dirname "$micromamba" >>"$GITHUB_PATH"
 
+      # Some third-party frameworks need it.
+      - uses: actions/setup-python@v6
+        id: old-python
+        with:
+          python-version: "3.10"
+          update-environment: false
+
       - name: Test
         run: |
           # Tasks of other users run programs from the checkout.
           chmod o+x "$HOME"
-          sudo env "PATH=$PATH" "RUSTUP_HOME=$(rustup show home)" CARGO_INCREMENTAL=0 .ci/run
+          sudo env "PATH=$PATH" "RUSTUP_HOME=$(rustup show home)" CI=true \
+            "PYTHON310=${{ steps.old-python.outputs.python-path }}" .ci/run
 
       - uses: actions/upload-artifact@v6
         if: failure()

@@ -20,7 +20,9 @@ ORACLE = pathlib.Path(os.environ.get("COMPAT_ORACLE", CACHE / "oracle"))
 BIN_DIR = pathlib.Path(os.environ.get("MESOS_BIN_DIR", REPOSITORY / "target" / "debug")).absolute()
 INSTALLED = pathlib.Path(os.environ.get("COMPAT_UPSTREAM_PREFIX", "/nowhere"))  # sbin, bin, libexec/mesos of a genuine 1.11.0
 THEIR_HELPERS = INSTALLED / "libexec/mesos"
-SCRATCH = pathlib.Path(os.environ.get("COMPAT_SCRATCH", tempfile.gettempdir())) / "mesos-compat"
+# Each user has one, because nobody else can write to it.
+SCRATCH_NAME = f"mesos-compat-{os.getuid()}".removesuffix("-0")
+SCRATCH = pathlib.Path(os.environ.get("COMPAT_SCRATCH", tempfile.gettempdir())) / SCRATCH_NAME
 
 
 def with_openssl():

@@ -11,7 +11,7 @@ VARIABLE = [
     (r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", "ID"),
     (r'\[?\{".*\}\]?', "JSON"),
     (r"((cpus|mem|disk|ports)(\(allocated: [^)]*\))?(\(reservations: \[.*?\]\))?:(\[.*?\]|[\d.]+)(; )?)+", "RESOURCES"),
-    (r"/\S*/mesos-compat/[^\s']*", "PATH"),
+    (r"/\S*/mesos-compat[-\d]*/[^\s']*", "PATH"),
     (r"\d+(\.\d+)*(ns|us|µs|ms|secs|mins|days|B|KB)?", "N"),
 ]
 

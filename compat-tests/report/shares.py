@@ -133,7 +133,8 @@ def pytest_runtestloop(session: pytest.Session) -> bool | None:
             if session.shouldstop:
                 raise session.Interrupted(session.shouldstop)
         if items:
-            tell(session, f"{suite}: {session.testsfailed - before} failed, {time.monotonic() - started:.0f} s")
+            result = f"{session.testsfailed - before} of {len(items)} cases failed"
+            tell(session, f"{suite}: {result}, {time.monotonic() - started:.0f} s")
     return True
 
 

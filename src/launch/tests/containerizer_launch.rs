@@ -227,10 +227,16 @@ fn root_file_system(directory: &Directory) -> String {
     format!(r#","rootfs":"{root}","working_directory":"/work/here","clone_namespaces":[{}],"mounts":[{mounts}]"#, libc::CLONE_NEWNS)
 }
 
+/// UID 0 is not enough: containers lack CAP_SYS_ADMIN.
+fn may_mount() -> bool {
+    let tried = Command::new("unshare").args(["--mount", "true"]).output();
+    tried.is_ok_and(|output| output.status.success())
+}
+
 #[test]
 fn a_container_with_a_root_file_system_sees_nothing_else() {
-    if !nix::unistd::geteuid().is_root() {
-        eprintln!("SKIPPED: changing the root needs root");
+    if !may_mount() {
+        eprintln!("SKIPPED: mounting is not allowed here");
         return;
     }
     let directory = Directory::new("rootfs");
@@ -259,8 +265,8 @@ fn a_root_file_system_is_a_plain_path_and_never_that_of_the_machine() {
 
 #[test]
 fn a_command_has_the_capabilities_and_system_calls_that_its_container_has() {
-    if !nix::unistd::geteuid().is_root() {
-        eprintln!("SKIPPED: giving up capabilities needs root");
+    if !may_mount() {
+        eprintln!("SKIPPED: a seccomp filter needs CAP_SYS_ADMIN");
         return;
     }
     let filter = r#""default_action":"ACT_ALLOW","syscalls":[{"names":["uname"],"action":"ACT_ERRNO"}]"#;
@@ -279,8 +285,8 @@ fn mount_refuses_an_unknown_operation() {
 
 #[test]
 fn a_launch_by_mesos_1_4_gets_its_mount_propagation_and_system_files() {
-    if !nix::unistd::geteuid().is_root() {
-        eprintln!("SKIPPED: changing the root needs root");
+    if !may_mount() {
+        eprintln!("SKIPPED: mounting is not allowed here");
         return;
     }
     let directory = Directory::new("rootfs-of-1-4");

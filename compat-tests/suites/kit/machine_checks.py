@@ -1,0 +1,163 @@
+"""scripts/run and scripts/test on machines that lack something, and which cases they select."""
+
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from harness import packages, privileges, program_copies
+from harness.cluster import REPOSITORY
+from report import skips
+from report.outcomes import Case
+
+pytestmark = pytest.mark.ours_only("tests the repository's scripts")
+COMMANDS = ["scripts/run", "scripts/test", "scripts/test-extra"]
+
+
+class Machine:
+    """A copy of the scripts, with stand-ins for programs. Its user may not install packages."""
+
+    def __init__(self, directory):
+        self.directory = directory
+        shutil.copytree(REPOSITORY / "scripts", directory / "scripts")
+        shutil.copy(REPOSITORY / "Cargo.toml", directory)
+
+        (directory / "bin").mkdir()
+        self.replace("cargo", '[ "$1" = --version ] && echo cargo 1.99.0')
+        self.replace("python3", "case $2 in *version_info*) echo 3.12; esac")
+        self.replace("apt-get", "exit 100")
+
+    def replace(self, program, script):
+        path = self.directory / "bin" / program
+        path.write_text(f"#!/bin/sh\n{script}\n")
+        path.chmod(0o755)
+
+    def run(self, *command, **variables):
+        # Bash takes EUID from the environment.
+        environment = {"PATH": f"{self.directory}/bin:/usr/bin:/bin", "EUID": "1000"} | variables
+        return subprocess.run(
+            command, cwd=self.directory, env=environment, capture_output=True, text=True
+        )
+
+
+@pytest.fixture
+def machine(tmp_path):
+    return Machine(tmp_path)
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+@pytest.mark.parametrize(
+    "program, script, message",
+    [
+        ("uname", "echo Darwin", "Mesos needs Linux, and this is Darwin"),
+        ("cargo", "echo cargo 1.63.0", "or newer is needed (found: 1.63.0). Install it with"),
+        ("python3", "echo 3.5", "or newer is needed as python3 (found: 3.5)"),
+        ("cc", "exit 1", "apt-get install --no-install-recommends gcc libc6-dev"),
+    ],
+    ids=["linux", "rust", "python", "compiler"],
+)
+def test_a_missing_essential_stops_the_command_first(machine, command, program, script, message):
+    machine.replace(program, script)
+    done = machine.run(command)
+    assert done.returncode == 1 and message in done.stderr
+    assert done.stdout == "" and not (machine.directory / ".cache").exists()
+
+
+@pytest.mark.parametrize("ci, status", [("", 0), ("true", 1)])
+def test_a_missing_optional_package_is_named_and_fails_only_ci(machine, ci, status):
+    machine.replace("ldconfig", "true")
+    done = machine.run("scripts/install-test-dependencies", "--basic", CI=ci)
+    assert done.returncode == status
+    assert done.stdout.startswith("SKIPPED: ") and "libsvn1" in done.stdout
+
+
+@pytest.mark.parametrize("strict, outcome", [(False, "skipped"), (True, "failed")])
+def test_a_strict_run_fails_a_case_that_lacks_a_program_or_a_privilege(strict, outcome):
+    reasons = ["not installed: tmux", *(privilege.value for privilege in privileges.Privilege)]
+    cases = [Case("suites/example.py::test", "skipped", 0, reason) for reason in reasons]
+    skips.judge(cases, strict)
+    assert {case.outcome for case in cases} == {outcome}
+
+
+def listed(*options):
+    suites = "--suite=mesos_local,operators,wire_types"
+    command = [sys.executable, REPOSITORY / "compat-tests/run", "--list", suites, *options]
+    return subprocess.check_output(command, text=True).splitlines()
+
+
+def test_each_case_is_in_exactly_one_tier():
+    basic = listed("--tier=basic")
+    extra = listed("--tier=extra")
+    assert sorted(basic + extra) == sorted(listed())
+    assert "mesos_local::test_images_names_everything_that_is_missing" in extra
+
+
+@privileges.needs(*privileges.Privilege)
+@pytest.mark.parametrize(
+    "dropped, left",
+    [("sys_admin", "USERS"), ("net_admin", "USERS MOUNTS"), ("setuid", "MOUNTS NETWORKS")],
+)
+def test_root_without_a_capability_is_not_taken_for_full_root(dropped, left):
+    probe = "from harness.privileges import *; print(*(p.name for p in Privilege if allowed(p)))"
+    without = ["setpriv", "--inh-caps=-all", f"--bounding-set=-{dropped}"]
+    command = [*without, sys.executable, "-c", probe]
+    assert subprocess.check_output(command, text=True).strip() == left
+
+
+@privileges.needs(privileges.USERS)
+def test_programs_are_out_of_reach_below_a_mount_point_or_a_private_directory(tmp_path):
+    os.chmod(tmp_path, 0o700)
+    assert not program_copies.is_reachable(tmp_path)
+    assert not program_copies.is_reachable(pathlib.Path("/var/tmp"))
+    assert program_copies.is_reachable(pathlib.Path("/usr/bin"))
+
+
+#: Installs a package with the calls that debhelper generates for a service, and upgrades it.
+INSTALL_A_SERVICE = r"""
+cd /var/lib/apt
+rm -rf /usr/sbin/policy-rc.d /etc/apt/sources.list*
+mkdir -p example/DEBIAN example/lib/systemd/system example/etc/init.d
+printf '%s\n' 'Package: example' 'Version: 1' 'Architecture: all' 'Maintainer: none' \
+  'Description: none' >example/DEBIAN/control
+printf '[Service]\nExecStart=/bin/true\n[Install]\nWantedBy=multi-user.target\n' \
+  >example/lib/systemd/system/example.service
+cat >example/etc/init.d/example <<END
+#!/bin/sh
+### BEGIN INIT INFO
+# Provides: example
+# Default-Start: 2 3 4 5
+### END INIT INFO
+touch /started
+END
+cat >example/DEBIAN/postinst <<END
+#!/bin/sh
+deb-systemd-helper --quiet was-enabled example.service && deb-systemd-helper enable example.service
+update-rc.d example defaults
+[ -n "\$2" ] || invoke-rc.d --force example start
+END
+chmod 755 example/DEBIAN/postinst example/etc/init.d/example
+dpkg-deb --build example
+
+cat >installer
+bash installer ./example.deb
+dpkg --install example.deb
+echo found: $(ls /started /etc/systemd/system/*/example.service /etc/rc2.d/S*example 2>/dev/null)
+"""
+
+
+def traces_of_a_service(directory, installer):
+    directory.mkdir()
+    process = packages.start(directory, INSTALL_A_SERVICE)
+    output, _ = process.communicate(installer, timeout=300)
+    assert process.returncode == 0, output
+    return output.rpartition("found:")[2].split()
+
+
+@pytest.mark.skipif(not packages.can_copy(), reason="needs root, overlayfs and dpkg")
+def test_an_installed_service_is_neither_started_nor_enabled_even_by_an_upgrade(tmp_path):
+    installer = (REPOSITORY / "compat-tests/install-packages").read_text()
+    assert traces_of_a_service(tmp_path / "ours", installer) == []
+    assert len(traces_of_a_service(tmp_path / "plain", 'dpkg --install "$1"')) == 3
