@@ -11,6 +11,7 @@ import pytest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 from harness import cluster as clusters, deaths, golden as golden_facts, guest, http, identity, module_agent, shared_root  # noqa: E402
+from harness import pki, secured, secured_cases  # noqa: E402
 from harness.own_cluster import OwnCluster  # noqa: E402
 from harness.sim_agent import SimAgent  # noqa: E402
 from harness.v1_scheduler import V1Scheduler  # noqa: E402
@@ -41,6 +42,27 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "guest(credentials=True, read_only=False): can run on a cluster that somebody else runs, among its frameworks, and leaves "
                                        "nothing there; credentials: it can present some, and speak TLS; read_only: all it sends passes harness.http")
     config.addinivalue_line("markers", "not_guest(reason): an exception among tests marked so")
+    config.addinivalue_line("markers", "open_cluster(reason): cannot run in the secured mode")
+
+    if secured.ENABLED:
+        enter_secured_mode(config)
+
+
+def enter_secured_mode(config):
+    """Gives the harness's own clients a certificate and passwords."""
+    if is_guest(config) or config.getoption("--record"):
+        raise pytest.UsageError("The secured mode cannot test a running cluster, or --record")
+
+    http.TLS = pki.context(secured.tls_variables())
+    http.CREDENTIALS = secured.login(secured.OPERATOR)
+    http.FRAMEWORK_CREDENTIALS = identity.FRAMEWORK_CREDENTIALS = secured.login(secured.FRAMEWORK)
+
+
+def pytest_collection_modifyitems(config, items):
+    if secured.ENABLED:
+        others = {item for item in items if not secured_cases.uses_shared_cluster(item)}
+        config.hook.pytest_deselected(items=list(others))
+        items[:] = [item for item in items if item not in others]
 
 
 @pytest.hookimpl(wrapper=True)
@@ -96,6 +118,8 @@ def pytest_runtest_setup(item):
         found = item.get_closest_marker(marker)
         if found and (target != alone or "COMPAT_FORK" in os.environ):
             pytest.skip(f"{marker}: {found.args[0]}")
+    if found := item.get_closest_marker("open_cluster"):
+        secured.needs_open_cluster(found.args[0])
     for found in item.iter_markers("needs"):
         for binary in found.args:
             if not (clusters.BIN_DIR / binary).exists():

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from . import deadline
+from . import deadline, secured
 from .cluster import BIN_DIR, plain_environment
 from .waiting import eventually
 
@@ -18,7 +18,7 @@ class Mesos:
 
     def __init__(self, directory: Path, master: str) -> None:
         self.settings = directory / "config.toml"
-        self.settings.write_text(f'[master]\naddress = "{master}"\n')
+        self.settings.write_text(f'[master]\naddress = "{master}"\n{secured.cli_settings()}')
         self.environment: dict[str, str] = plain_environment() | {"MESOS_CLI_CONFIG": str(self.settings), "LC_ALL": "C.UTF-8"}
         self.environment["PATH"] = f"{BIN_DIR}:{directory}:{self.environment['PATH']}"
         self.environment.pop("NO_COLOR", None)

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from . import cgroups, deaths, http, old_kernel
+from . import cgroups, deaths, http, old_kernel, secured
 from .identity import HOST
 from .ports import free_port
 from .waiting import eventually
@@ -44,15 +44,19 @@ def mounts_below(directory):
 
 
 def plain_environment():
-    """The environment without anything that configures a Mesos program."""
-    return {k: v for k, v in os.environ.items()
-            if not k.upper().startswith(("MESOS_", "LIBPROCESS_", "SSL_"))}
+    """The environment without anything that configures a Mesos program, except the secured mode."""
+    plain = {k: v for k, v in os.environ.items()
+             if not k.upper().startswith(("MESOS_", "LIBPROCESS_", "SSL_"))}
+    return plain | secured.tls_variables()
 
 
 def oracle_environment(**more):
     """Whoever starts a program of Apache Mesos 1.11.0 asks for this."""
     if not (ORACLE / "bin/python").exists():
         pytest.skip("Apache Mesos 1.11.0 is not installed, which needs Python 2.7")
+    if secured.ENABLED:
+        # The scripts in oracle/ give this credential to their drivers.
+        more = more | with_openssl() | {"ORACLE_CREDENTIALS": secured.login(secured.FRAMEWORK)}
     return dict(plain_environment(), LD_LIBRARY_PATH=str(ORACLE / "openssl-stub"), LIBPROCESS_IP=HOST) | more
 
 
@@ -179,7 +183,9 @@ class OracleMaster(Daemon):
             pytest.skip("Apache Mesos 1.11.0 does not support cgroups v2")
         # Where it listens is not for this process's flags to say: libprocess is initialised before.
         listen = {"ip", "advertise_ip", "ip6"}
-        flags = {f"{'LIBPROCESS' if k in listen else 'MESOS'}_{k.upper()}": str(v) for k, v in self.flags.items()}
+        given = self.flags | secured.master_flags(self.flags) | secured.agent_flags(self.flags)
+        flags = {f"{'LIBPROCESS' if k in listen else 'MESOS'}_{k.upper()}": str(v)
+                 for k, v in given.items()}
         flags.setdefault("MESOS_HOSTNAME", "localhost")
         flags.setdefault("MESOS_WORK_DIR", str(self.directory / "work"))
         environment = oracle_environment(LIBPROCESS_PORT=str(self.port), **flags, **self.extra)
@@ -215,6 +221,7 @@ class OurMaster(Daemon):
 
     def start(self):
         flags = dict(dict(registry="in_memory", hostname="localhost", ip="127.0.0.1", port=self.port, work_dir=self.work_dir), **self.flags)
+        flags |= secured.master_flags(flags)
         self.spawn([self.program] + [f"--{k}={v}" for k, v in flags.items()],
                    dict(plain_environment(), **self.extra), cwd=self.directory)
         self.until_up(lambda: http.post_json(self.address, "/api/v1", {"type": "GET_VERSION"}).status == 200, 20, "leads, and has recovered")
@@ -240,6 +247,7 @@ class OurAgent(Daemon):
                           isolation="posix/cpu,posix/mem", systemd_enable_support="false",
                           fetcher_cache_dir=self.directory / "fetch",  # an agent empties its cache when it starts, so none is shared
                           resources=Cluster.RESOURCES), **self.flags)
+        flags |= secured.agent_flags(flags)
         return [f"--{k}={v}" for k, v in flags.items()]
 
     def start(self, wait=True):

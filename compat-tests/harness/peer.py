@@ -4,6 +4,7 @@ import socket
 import threading
 import time
 
+from . import pki
 from .http import Connection
 from .identity import HOST
 from .waiting import Timeout
@@ -14,7 +15,10 @@ Message = collections.namedtuple("Message", "to name sender body headers")
 class Peer:
     """One listener with any number of process ids; `inbox` holds every message in order of arrival."""
 
-    def __init__(self, port=0):
+    def __init__(self, port=0, tls=None):
+        """`tls` has the LIBPROCESS_SSL_* variables for mutual TLS."""
+        self.tls_client = tls and pki.context(tls)
+        self.tls_server = tls and pki.context(tls, server=True)
         self.listener = socket.socket()
         self.listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self.listener.bind((HOST, port))
@@ -35,6 +39,9 @@ class Peer:
                 connection, _ = self.listener.accept()
             except OSError:
                 return
+            if self.tls_server:
+                connection = self.tls_server.wrap_socket(connection, server_side=True,
+                                                         do_handshake_on_connect=False)
             self.incoming.append(connection)
             threading.Thread(target=self._serve, args=(connection,), daemon=True).start()
 
@@ -90,13 +97,16 @@ class Peer:
             host, _, port = address.partition(":")
             connection = socket.create_connection((host, int(port)), timeout=20)
             connection.settimeout(None)
+            if self.tls_client:
+                connection = self.tls_client.wrap_socket(connection, server_hostname=host)
             self.outgoing[address] = connection
             threading.Thread(target=self._drain, args=(address, connection), daemon=True).start()
         return self.outgoing[address]
 
     def _drain(self, address, connection):
         try:
-            while connection.recv(65536):
+            # Responses are discarded without decryption: two threads cannot share a TLS session.
+            while socket.socket.recv(connection, 65536):
                 pass
         except OSError:
             pass

@@ -1,8 +1,10 @@
-"""Issues certificates that pass strict verification, which is the default since Python 3.13."""
+"""Certificates that pass strict verification, which is the default since Python 3.13."""
 
 import pathlib
 import secrets
+import ssl
 import subprocess
+from collections.abc import Mapping
 
 CA = "basicConstraints=critical,CA:TRUE\nkeyUsage=critical,keyCertSign,cRLSign\n"
 # Apache's default ciphers use RSA key exchange, which needs keyEncipherment.
@@ -33,3 +35,16 @@ def openssl(words: str, *more: str, stdin: str = "") -> str:
     done = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
+
+
+def context(variables: Mapping[str, str], server: bool = False) -> ssl.SSLContext:
+    """Mutual TLS with the files that these `LIBPROCESS_SSL_*` variables name."""
+    purpose = ssl.Purpose.CLIENT_AUTH if server else ssl.Purpose.SERVER_AUTH
+    made = ssl.create_default_context(purpose, cafile=variables["LIBPROCESS_SSL_CA_FILE"])
+    made.verify_mode = ssl.CERT_REQUIRED
+    made.verify_flags |= ssl.VERIFY_X509_STRICT
+
+    made.set_ciphers("DEFAULT:AES128-SHA")  # Apache's default list has no modern cipher
+    key = variables["LIBPROCESS_SSL_KEY_FILE"]
+    made.load_cert_chain(variables["LIBPROCESS_SSL_CERT_FILE"], key)
+    return made

@@ -5,7 +5,7 @@ import threading
 import time
 import uuid as uuids
 
-from . import messages
+from . import messages, secured
 from .messages import decode, encode, internal, make
 from .peer import Peer
 
@@ -34,6 +34,7 @@ class SimAgent:
     def __init__(self, master, cpus=4, mem=4096, disk=10000, ports=((31000, 32000),), hostname="sim", version="1.11.0",
                  capabilities=tuple(CAPABILITIES), task_reply=None, pings=True, attributes=(), port=0, slave_id=None, domain=None,
                  checkpoint=True, reserved=(), completes=False):
+        secured.needs_open_cluster("simulated agents have no TLS")
         self.master, self.version, self.capabilities = f"master@{master}", version, capabilities
         self.peer = Peer(port)
         self.pid = self.peer.upid("slave(1)")

@@ -99,7 +99,8 @@ CALLS = {
 
 def main():
     master, framework, implicit = sys.argv[1], json.loads(sys.argv[2]), int(sys.argv[3])
-    principal, _, secret = os.environ.get("COMPAT_CREDENTIALS", "").partition(":")
+    login = os.environ.get("ORACLE_CREDENTIALS") or os.environ.get("COMPAT_CREDENTIALS", "")
+    principal, _, secret = login.partition(":")
     credential = [mesos_pb2.Credential(principal=principal, secret=secret)] if principal else []
     driver = mesos.scheduler.MesosSchedulerDriver(Teller(), parse(mesos_pb2.FrameworkInfo, framework), master, implicit, *credential)
     for line in iter(sys.stdin.readline, ""):

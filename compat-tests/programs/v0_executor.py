@@ -14,7 +14,8 @@ from harness.peer import Peer  # noqa: E402
 
 AGENT = os.environ["MESOS_SLAVE_PID"]
 FRAMEWORK, EXECUTOR, SLAVE = ({"value": os.environ[f"MESOS_{k}_ID"]} for k in ("FRAMEWORK", "EXECUTOR", "SLAVE"))
-peer, over, unacknowledged, tasks = Peer(), threading.Event(), {}, {}
+TLS = os.environ if os.environ.get("LIBPROCESS_SSL_ENABLED") in ("1", "true") else None
+peer, over, unacknowledged, tasks = Peer(tls=TLS), threading.Event(), {}, {}
 
 
 def send(name, **fields):

@@ -7,6 +7,7 @@ import base64
 import http.client
 import json
 import os
+import ssl
 import sys
 import time
 import uuid
@@ -15,11 +16,24 @@ HOST, PORT = os.environ["MESOS_AGENT_ENDPOINT"].rsplit(":", 1)
 PATH = "/slave(1)/api/v1/executor"
 IDS = {"framework_id": {"value": os.environ["MESOS_FRAMEWORK_ID"]}, "executor_id": {"value": os.environ["MESOS_EXECUTOR_ID"]}}
 HEADERS = {"Content-Type": "application/json", "Accept": "application/json"}
+if "MESOS_EXECUTOR_AUTHENTICATION_TOKEN" in os.environ:
+    HEADERS["Authorization"] = "Bearer " + os.environ["MESOS_EXECUTOR_AUTHENTICATION_TOKEN"]
 unacknowledged = {}
 
 
+def connect(timeout=None):
+    if os.environ.get("LIBPROCESS_SSL_ENABLED") not in ("1", "true"):
+        return http.client.HTTPConnection(HOST, int(PORT), timeout=timeout)
+
+    context = ssl.create_default_context(cafile=os.environ.get("LIBPROCESS_SSL_CA_FILE"))
+    context.set_ciphers("DEFAULT:AES128-SHA")
+    context.load_cert_chain(os.environ["LIBPROCESS_SSL_CERT_FILE"],
+                            os.environ["LIBPROCESS_SSL_KEY_FILE"])
+    return http.client.HTTPSConnection(HOST, int(PORT), timeout=timeout, context=context)
+
+
 def call(**fields):
-    connection = http.client.HTTPConnection(HOST, int(PORT), timeout=20)
+    connection = connect(timeout=20)
     connection.request("POST", PATH, json.dumps(dict(IDS, **fields)), HEADERS)
     response = connection.getresponse()
     body = response.read()
@@ -51,7 +65,7 @@ def records(response):
 
 
 def main():
-    stream = http.client.HTTPConnection(HOST, int(PORT))
+    stream = connect()
     stream.request("POST", PATH, json.dumps(dict(IDS, type="SUBSCRIBE", subscribe={
         "unacknowledged_tasks": [], "unacknowledged_updates": []})), HEADERS)
     log = open("events", "a")

@@ -14,7 +14,7 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from harness import http, identity, shapes
+from harness import http, identity, secured, shapes
 from harness.golden import steady
 from harness.tasks import command_task, custom_task
 from harness.updates import acknowledge_all, essence, follow, run, sandbox_has, start
@@ -87,6 +87,7 @@ def test_the_environment_of_a_command_is_upstreams(cluster, here, v1, golden):
     variables = dict(l.split("=", 1) for l in cluster.read(scheduler.framework_id, "t", "environment").splitlines() if "=" in l)
     by_flags = {"MESOS_EXECUTOR_AUTHENTICATION_TOKEN", "MESOS_DOMAIN_SOCKET"} if cluster.kind == "guest" else set()
     by_flags |= {"MESOS_NATIVE_JAVA_LIBRARY", "MESOS_NATIVE_LIBRARY"}  # set where the agent has a library
+    by_flags |= secured.executor_variables()
     golden.check("environment of a command", sorted(k for k in variables if k.startswith(("MESOS_", "LIBPROCESS_")) and k not in by_flags))
     assert variables["OWN"] == "it's $HOME"
     assert os.path.realpath(variables["MESOS_SANDBOX"]) == os.path.realpath(cluster.sandbox(scheduler.framework_id, "t"))
@@ -460,6 +461,8 @@ def test_the_environment_of_an_executor_is_upstreams(cluster, v1, golden):
     follow(scheduler, "one", "TASK_FAILED")
     variables = dict(l.split("=", 1) for l in cluster.read(scheduler.framework_id, "custom", "environment").splitlines() if "=" in l)
     mine = {k: v for k, v in variables.items() if k.startswith(("MESOS_", "LIBPROCESS_"))}
+    for name in secured.executor_variables():
+        assert mine.pop(name)
     sandbox = os.path.realpath(cluster.sandbox(scheduler.framework_id, "custom"))
     golden.check("environment of an executor", {k: steady(v, sandbox=sandbox, framework=scheduler.framework_id, agent=cluster.agent_id)
                                                for k, v in mine.items() if k not in ("MESOS_NATIVE_JAVA_LIBRARY", "MESOS_NATIVE_LIBRARY")})

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from formats.machine import own_network
-from harness import dockerd
+from harness import dockerd, secured
 from harness.cgroups import why_not
 from harness.chance import randomness
 from harness.cluster import ORACLE, oracle_environment
@@ -23,6 +23,8 @@ REASON = why_not() or dockerd.why_not() or (None if shutil.which("logrotate") el
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
 LONG = bool(os.environ.get("COMPAT_LONG"))
 COVERING = cases.covering_set(randomness("combinations") if LONG else random.Random(1))
+if secured.ENABLED:  # the custom executor is a shell script without TLS
+    COVERING = [case for case in COVERING if case.executor != "custom"]
 each_case = pytest.mark.parametrize("case", COVERING if LONG else cases.each_value_once(COVERING), ids=lambda case: case.name)
 
 

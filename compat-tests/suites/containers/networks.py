@@ -24,7 +24,7 @@ from harness.waiting import eventually
 PID = os.getpid()
 ROOT = f"compat-{PID}"
 BRIDGE, CHAIN = f"compat{PID}", f"COMPAT-{PID}"
-PREFIX = f"10.{200 + PID % 50}.{PID // 50 % 250}"
+PREFIX = "10.76.0"
 HOST = f"{PREFIX}.1"
 FILES = SCRATCH / f"networks-{PID}"
 DNS = {"mesos": [{"network_mode": "CNI", "network_name": "plain", "dns": {"nameservers": ["192.0.2.53"], "search": ["a.test", "b.test"]}}]}
@@ -118,7 +118,7 @@ def test_a_task_can_have_a_name_and_several_networks(cluster, v1, golden):
 
 
 def test_the_order_of_networks_for_etc_hosts_and_the_dns_domain(cluster, v1, target):
-    subnets = {"red": "198.51.100", "blue": "203.0.113"}
+    subnets = {"red": "10.77.1", "blue": "10.77.2"}
     for name, subnet in subnets.items():
         configure(network(name, "ptp", f"{subnet}.0/24", routes=[], dns={"nameservers": ["192.0.2.54"], "domain": f"{name}.test"}))
     for first, last in (("red", "blue"), ("blue", "red")):

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import http
+from harness import http, secured
 from harness.cluster import BIN_DIR, plain_environment
 from harness.deadline import run as run_with_deadline
 from harness.tasks import command_task
@@ -23,7 +23,7 @@ pytestmark = pytest.mark.needs("mesos")
 def mesos(cluster):
     """Runs the program with the cluster in its settings file: what it wrote, and its exit status."""
     settings = cluster.agent_work_dir / "config.toml"
-    settings.write_text(f'[master]\naddress = "{cluster.master.address}"\n')
+    settings.write_text(f'[master]\naddress = "{cluster.master.address}"\n{secured.cli_settings()}')
     environment = dict(plain_environment(), MESOS_CLI_CONFIG=str(settings))
 
     def run(*arguments, program="mesos", **options):

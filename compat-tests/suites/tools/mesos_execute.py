@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from harness import http
+from harness import http, secured
 from harness.cluster import BIN_DIR, plain_environment
 from harness.identity import NAME, role
 from harness.waiting import eventually
@@ -15,6 +15,7 @@ pytestmark = [pytest.mark.guest(credentials=False), pytest.mark.needs("mesos-exe
 def execute(cluster, *arguments, timeout=40):
     if cluster.kind == "guest" and not any(argument.startswith("--role=") for argument in arguments):
         arguments = (f"--role={role('*')}", *arguments)
+    arguments = (*secured.framework_arguments(), *arguments)
     return subprocess.run([str(BIN_DIR / "mesos-execute"), f"--master={cluster.master.address}", *arguments], capture_output=True,
                           text=True, timeout=timeout, env=plain_environment())
 

@@ -1,0 +1,180 @@
+"""The secured mode, COMPAT_SECURED=1: what it adds to the settings of daemons and clients.
+
+Every connection has mutual TLS, with an intermediate CA. Agents and drivers authenticate with
+CRAM-MD5, HTTP clients with passwords, and executors with tokens. ACLs deny what they do not list.
+`secured_cases` chooses the cases that run in this mode.
+"""
+
+import atexit
+import functools
+import json
+import os
+import pathlib
+import secrets
+import shutil
+import tempfile
+from collections.abc import Mapping
+from typing import Any
+
+import pytest
+
+from . import pki
+
+Flags = dict[str, Any]
+
+ENABLED = os.environ.get("COMPAT_SECURED", "") not in ("", "0")
+
+OPERATOR = "operator"
+FRAMEWORK = "p"  # the principal that suites put in their reservations and volumes
+AGENT = "agent"
+
+#: The operator may do everything, and the other principals only this.
+PERMISSIONS = {
+    AGENT: ["register_agents", "reserve_resources"],
+    FRAMEWORK: [
+        "register_frameworks", "run_tasks", "reserve_resources", "unreserve_resources",
+        "create_volumes", "destroy_volumes", "resize_volumes", "create_block_disks",
+        "destroy_block_disks", "create_mount_disks", "destroy_mount_disks", "destroy_raw_disks",
+    ],
+}
+
+#: The suites' container networks. Agents are their gateways, and connect to v0 executors in them.
+NETWORKS = ["10.76.0", "10.77.0", "10.77.1", "10.77.2", "10.77.9", "10.78.0", "10.79.0"]
+HOSTS = {"machine": [1], "executor": [*range(1, 64), *range(130, 140)]}
+
+
+def password(principal: str) -> str:
+    return f"password-of-{principal}"
+
+
+def login(principal: str) -> str:
+    return f"{principal}:{password(principal)}"
+
+
+@functools.cache
+def files() -> pathlib.Path:
+    """The directory of this process's certificates, credentials and ACLs."""
+    directory = pathlib.Path(tempfile.mkdtemp(prefix="mesos-secured-"))
+    atexit.register(shutil.rmtree, directory, ignore_errors=True)
+    write_certificates(directory)
+
+    accounts = {name: {"principal": name, "secret": password(name)}
+                for name in (OPERATOR, FRAMEWORK, AGENT)}
+    (directory / "credentials").write_text(json.dumps({"credentials": list(accounts.values())}))
+    (directory / "http-credentials").write_text(json.dumps({"credentials": [accounts[OPERATOR]]}))
+    (directory / "credential").write_text(json.dumps(accounts[AGENT]))
+    (directory / "token-key").write_text(secrets.token_hex(32))
+    (directory / "acls").write_text(json.dumps(acls()))
+
+    # Executors run as their tasks' users.
+    for file in directory.iterdir():
+        file.chmod(0o644 if file.name in ("root", "executor", "executor.key") else 0o600)
+    directory.chmod(0o755)
+    return directory
+
+
+def write_certificates(directory: pathlib.Path) -> None:
+    """Peers trust only the root, so each certificate's file also has the intermediate."""
+    intermediate = directory / "intermediate"
+    pki.issue(directory / "root", "root", pki.CA)
+    pki.issue(intermediate, "intermediate", pki.CA, ca=directory / "root")
+
+    for name, hosts in HOSTS.items():
+        addresses = [f"IP:{network}.{host}" for network in NETWORKS for host in hosts]
+        path = directory / name
+        pki.issue(path, name, pki.leaf(",".join([pki.LOCALHOST, *addresses])), ca=intermediate)
+        path.write_text(path.read_text() + intermediate.read_text())
+
+
+def acls() -> dict[str, Any]:
+    """One rule for each action of the schema."""
+    from .messages import message_class
+
+    rules: dict[str, Any] = {"permissive": False}
+    for action in message_class("mesos.ACLs").DESCRIPTOR.fields:
+        if action.message_type:
+            others = [name for name, actions in PERMISSIONS.items() if action.name in actions]
+            objects = {field.name: {"type": "ANY"} for field in action.message_type.fields}
+            rules[action.name] = [objects | {"principals": {"values": [OPERATOR, *others]}}]
+    return rules
+
+
+def tls_variables(certificate: str = "machine") -> dict[str, str]:
+    """Empty unless the mode is on."""
+    if not ENABLED:
+        return {}
+
+    settings = {
+        "ENABLED": "true",
+        "CERT_FILE": files() / certificate,
+        "KEY_FILE": files() / f"{certificate}.key",
+        "CA_FILE": files() / "root",
+        "VERIFY_SERVER_CERT": "true",
+        "REQUIRE_CLIENT_CERT": "true",
+        "VERIFY_IPADD": "true",
+        "HOSTNAME_VALIDATION_SCHEME": "openssl",
+    }
+    return {f"LIBPROCESS_SSL_{name}": str(value) for name, value in settings.items()}
+
+
+def executor_variables() -> set[str]:
+    """The names that the mode adds to an executor's environment."""
+    return {*tls_variables(), "MESOS_EXECUTOR_AUTHENTICATION_TOKEN"} if ENABLED else set()
+
+
+def cli_settings() -> str:
+    """What follows the master's address in the settings file of `mesos`."""
+    account = f'principal = "{OPERATOR}"\nsecret = "{password(OPERATOR)}"\n'
+    return f"{account}[agent]\n{account}" if ENABLED else ""
+
+
+def framework_arguments() -> list[str]:
+    """For `mesos-execute`."""
+    return [f"--principal={FRAMEWORK}", f"--secret={password(FRAMEWORK)}"] if ENABLED else []
+
+
+def master_flags(own: Mapping[str, Any]) -> Flags:
+    """What the mode adds to a master that has the flags `own`."""
+    if not ENABLED:
+        return {}
+
+    return with_common_flags(own, {
+        "credentials": files() / "credentials",
+        "authenticate_agents": "true",
+        "authenticate_frameworks": "true",
+        "authenticate_http_frameworks": "true",
+        "http_framework_authenticators": "basic",
+    })
+
+
+def agent_flags(own: Mapping[str, Any]) -> Flags:
+    """What the mode adds to an agent that has the flags `own`, or replaces."""
+    if not ENABLED:
+        return {}
+
+    flags = with_common_flags(own, {
+        "credential": files() / "credential",
+        "http_credentials": files() / "http-credentials",
+        "jwt_secret_key": files() / "token-key",
+        "authenticate_http_executors": "true",
+    })
+    variables = json.loads(own.get("executor_environment_variables", "{}"))
+    flags["executor_environment_variables"] = json.dumps(tls_variables("executor") | variables)
+    return flags
+
+
+def with_common_flags(own: Mapping[str, Any], flags: Flags) -> Flags:
+    flags = flags | {
+        "acls": f"file://{files()}/acls",
+        "authenticate_http_readonly": "true",
+        "authenticate_http_readwrite": "true",
+    }
+    if flags.keys() & own.keys():
+        needs_open_cluster("the case sets up authentication or ACLs itself")
+    return flags
+
+
+def needs_open_cluster(reason: str) -> None:
+    """The marker `open_cluster`, for use in a helper."""
+    if ENABLED:
+        pytest.skip(f"open_cluster: {reason}")
