@@ -113,8 +113,15 @@ def test_a_framework_without_the_capability_gets_no_task_killing(cluster, v1):
     follow(scheduler, "t", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLED")
 
 
-@pytest.mark.parametrize("where", ["in the task", "in the call"])
-def test_a_command_that_ignores_the_signal_is_killed_after_its_grace(cluster, v1, where):
+IN_THE_CALL = pytest.param("in the call", marks=pytest.mark.ours_only(
+    "Apache's command executor ignores the kill_policy of a KILL"))
+
+
+@pytest.mark.parametrize("where", ["in the task", IN_THE_CALL])
+def test_a_command_that_ignores_the_signal_is_killed_after_its_grace(cluster, v1, request, where):
+    if where == "in the call":
+        request.getfixturevalue("our_executors")
+
     scheduler = start(v1)
     policy = {"kill_policy": {"grace_period": {"nanoseconds": 5000000000}}}
     offers = scheduler.offers()
