@@ -99,7 +99,9 @@ def test_a_running_cluster_is_locked_without_losing_a_task(daemons, tmp_path, mo
     assert "hello" in mesos(f"task logs new-web --via master {viewer}")
     assert "must grant set_log_level" in mesos(f"master log-level 1 {viewer}", status=4)
     assert "must grant launch_nested_container_sessions_as_user" in mesos(f"{viewer} task exec new-web true", status=1)
-    assert (tmp_path / "mesos/private/ops.secret").read_text().strip() not in (tmp_path / "mesos/private/agent-http.json").read_text()
+    on_agents = (tmp_path / "mesos/private/agent-http.json").read_text()
+    for who in "ops", "batch":
+        assert (tmp_path / f"mesos/private/{who}.secret").read_text().strip() not in on_agents
 
 
 @pytest.mark.parametrize("value", ["batch", "a=", "=b", "a=b,a=c"])

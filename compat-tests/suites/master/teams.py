@@ -84,7 +84,8 @@ def locked(tmp_path_factory):
         account = 'principal = "{}"\nsecret = "{}"\n'.format(*login["dev-staff"].split(":"))
         mesos.settings.write_text(f"{mesos.settings.read_text()}{account}[agent]\n{account}")
         yield SimpleNamespace(agent=agent, mesos=mesos, page=f"http://{login['dev-staff']}@{master.address}/",
-                              own=team.scheduler.framework_id, other=other.scheduler.framework_id)
+                              own=team.scheduler.framework_id, other=other.scheduler.framework_id,
+                              private=private)
 
 
 def test_a_team_sees_only_its_own_tasks_and_role(locked):
@@ -100,6 +101,22 @@ def test_a_team_debugs_its_task_as_its_user(locked, task):
     assert locked.mesos(f"task exec {task} id -un") == "daemon\n"
     assert f"output of {task}" in locked.mesos(f"task logs {task} --via master")
     assert "RUNNING" in locked.mesos(f"task show {task}")
+
+
+def test_a_team_runs_a_task_and_a_service_with_its_own_principal(locked, tmp_path):
+    mesos = Mesos(tmp_path, locked.agent.master)
+    accounts = [f'principal = "dev"\nsecret = "{(locked.private / file).read_text()}"\n'
+                for file in ("dev.secret", "dev-on-agents.secret")]
+    mesos.settings.write_text(mesos.settings.read_text() + "[agent]\n".join(accounts))
+
+    as_team = "run --role dev --user daemon"
+    assert mesos(f"{as_team} -- id -un") == "daemon\n"
+    with mesos.running(f"{as_team} --name api --replicas 1 -- sleep 600") as (process, wait):
+        wait("1/1 running")
+        mesos("framework teardown api --yes")
+        assert process.wait(60) == 0
+
+    assert "payroll" not in mesos("task list")
 
 
 @pytest.mark.skipif(not browser.DRIVER, reason="no chromedriver (Debian package chromium-driver)")

@@ -145,6 +145,36 @@ def test_the_credential_is_the_frameworks(target, start_cluster, tmp_path):
     assert "--principal 'ann'" in mesos("run --principal bob --name web --replicas 1 -- sleep 600", status=1)
 
 
+def test_a_missing_permission_is_named(target, start_cluster, tmp_path):
+    denied = {"register_frameworks": "roles", "run_tasks": "users", "view_frameworks": "users",
+              "access_sandboxes": "users"}
+    # Each principal is named after what it lacks.
+    acls = {name: [{"principals": {"values": [name]}, objects: {"type": "NONE"}}]
+            for name, objects in denied.items()}
+    accounts = [{"principal": name, "secret": "open"} for name in [*denied, "http_credentials"]]
+    (tmp_path / "masters").write_text(json.dumps({"credentials": accounts}))
+    (tmp_path / "agents").write_text(json.dumps({"credentials": accounts[:-1]}))
+
+    both = {"acls": json.dumps(acls), "authenticate_http_readonly": "true"}
+    of_master = both | {"credentials": tmp_path / "masters"}
+    # Apache's agent shares its process and its flags with an idle master.
+    of_agent = of_master if target == "upstream" else both
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(http, "CREDENTIALS", "run_tasks:open")
+        site = start_cluster(target, of_master, http_credentials=tmp_path / "agents", **of_agent)
+    mesos = Mesos(tmp_path, site.master.address)
+    mesos.environment["MESOS_CLI_SECRET"] = "open"
+
+    for name, options, status, text in [
+        ("register_frameworks", "", 4, "the ACL register_frameworks"),
+        ("run_tasks", "", 125, "the ACL run_tasks"),
+        ("access_sandboxes", "", 125, "must grant access_sandboxes"),
+        ("http_credentials", "", 125, "the agent's --http_credentials"),
+        ("view_frameworks", "--name web --replicas 1", 1, "the ACL view_frameworks"),
+    ]:
+        assert text in mesos(f"run --principal {name} {options} -- true", status=status)
+
+
 def test_the_tls_options_apply_to_the_subscription(start, certificates, daemons, tmp_path):  # noqa: F811
     settings = {"require_client_cert": "1", "ca_file": certificates / "ca", "verify_ipadd": "1"}
     master = start(**settings)

@@ -26,6 +26,10 @@ const NO_STATUS: u8 = 125;
 const OUT_OF_MEMORY: u8 = 137;
 const BROKEN_PIPE: u8 = 141;
 
+const AGENT_PASSWORD_HINT: &str = "To read output, the principal needs a password in the agent's \
+    --http_credentials, and the ACL access_sandboxes. If that password differs from the master's, \
+    put it under [agent] in the settings file, and omit --principal";
+
 struct Job<'a> {
     arguments: &'a Arguments,
     session: Session,
@@ -159,6 +163,9 @@ impl Job<'_> {
             note(&format!(
                 "Error: the task's output is incomplete. {failure}"
             ));
+            if failure.refusal.is_some_and(|refusal| refusal.status == 401) {
+                note(AGENT_PASSWORD_HINT);
+            }
         }
         Ok(())
     }

@@ -50,5 +50,8 @@ pub fn end(status: &TaskStatus) -> String {
     if text.contains("No such user") {
         text += "; use --user to name one that exists on the agent";
     }
+    if status.reason() == Reason::TaskUnauthorized {
+        text += "; check --user, and the ACL run_tasks on masters and agents";
+    }
     escaped(&text)
 }
