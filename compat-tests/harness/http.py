@@ -67,11 +67,11 @@ class Response:
 class Connection:
     """One TCP connection; `send` and `receive` may be interleaved as a test likes."""
 
-    def __init__(self, address, timeout=20.0):
+    def __init__(self, address, timeout=20.0, plain=False):
         host, port = host_and_port(address)
         self.socket = socket.create_connection((host, port), timeout=timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if TLS:
+        if TLS and not plain:
             self.socket = TLS.wrap_socket(self.socket, server_hostname=host if "COMPAT_TLS" in os.environ else "localhost")
         self.address, self.buffer = address, b""
 
@@ -190,6 +190,13 @@ def request(address, method, path, headers=(), body=None, timeout=20.0):
 
 def get(address, path, headers=()):
     return request(address, "GET", path, headers)
+
+
+def get_plain(address, path):
+    """From a server that has no TLS even if the cluster has, such as a task."""
+    with Connection(address, plain=True) as connection:
+        connection.send("GET", path)
+        return connection.receive()
 
 
 def get_json(address, path):

@@ -39,8 +39,8 @@ PERMISSIONS = {
 }
 
 #: The suites' container networks. Agents are their gateways, and connect to v0 executors in them.
-NETWORKS = ["10.76.0", "10.77.0", "10.77.1", "10.77.2", "10.77.9", "10.78.0", "10.79.0"]
-HOSTS = {"machine": [1], "executor": [*range(1, 64), *range(130, 140)]}
+NETWORKS = ["10.76.0", *(f"10.77.{number}" for number in range(10)), "10.78.0", "10.79.0"]
+HOSTS = {"machine": [1], "executor": [*range(1, 40), *range(130, 135)]}
 
 
 def password(principal: str) -> str:
@@ -131,6 +131,21 @@ def cli_settings() -> str:
 def framework_arguments() -> list[str]:
     """For `mesos-execute`."""
     return [f"--principal={FRAMEWORK}", f"--secret={password(FRAMEWORK)}"] if ENABLED else []
+
+
+def with_principal(message: Any, principal: str = FRAMEWORK) -> Any:
+    """An authenticated caller must name itself in its reservations and volumes."""
+    if not ENABLED or not isinstance(message, (dict, list, tuple)):
+        return message
+    if not isinstance(message, dict):
+        return [with_principal(item, principal) for item in message]
+
+    copy = {key: with_principal(value, principal) for key, value in message.items()}
+    if copy.get("type") == "DYNAMIC":
+        copy.setdefault("principal", principal)
+    if "persistence" in copy:
+        copy["persistence"].setdefault("principal", principal)
+    return copy
 
 
 def master_flags(own: Mapping[str, Any]) -> Flags:

@@ -4,6 +4,7 @@ import json
 import threading
 import time
 
+from . import secured
 from .http import Connection, RecordStream, post_json
 from .identity import framework_info
 from .waiting import Timeout
@@ -135,6 +136,7 @@ class V1Scheduler(EventStream):
         return self.call("DECLINE", decline=dict(offer_ids=[o["id"] for o in offers], **more))
 
     def accept(self, offers, operations, expect=202, **more):
+        operations = secured.with_principal(operations)
         return self.call("ACCEPT", expect=expect, accept=dict(offer_ids=[o["id"] for o in offers], operations=operations, **more))
 
     def launch(self, offers, tasks, **more):

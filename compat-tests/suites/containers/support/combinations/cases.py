@@ -83,8 +83,8 @@ def covering_set(chance: random.Random) -> list[Case]:
 
 
 def each_value_once(cases: list[Case]) -> list[Case]:
-    """A few of the cases that together contain every value."""
-    missing, chosen = set(itertools.chain(*FACTORS)), []
+    """A few of the cases that together contain all their values."""
+    missing, chosen = set(itertools.chain(*cases)), []
     while missing:
         chosen.append(max(cases, key=lambda case: len(missing.intersection(case))))
         missing.difference_update(chosen[-1])
