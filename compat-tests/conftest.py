@@ -15,7 +15,7 @@ from harness import pki, secured, secured_cases  # noqa: E402
 from harness.own_cluster import OwnCluster  # noqa: E402
 from harness.sim_agent import SimAgent  # noqa: E402
 from harness.v1_scheduler import V1Scheduler  # noqa: E402
-from kit import masters, restrictions, task_stderr  # noqa: E402
+from kit import masters, prefix, restrictions, task_stderr  # noqa: E402
 from report import shares  # noqa: E402
 
 # A cluster that somebody else runs cannot give a test these fixtures.
@@ -34,6 +34,9 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
+    if problem := prefix.problem():
+        raise pytest.UsageError(problem)
+
     if not is_guest(config):
         shared_root.enter()
     config.addinivalue_line("markers", "upstream_only(reason): the oracle alone can play this part")
@@ -118,6 +121,8 @@ def pytest_runtest_setup(item):
         found = item.get_closest_marker(marker)
         if found and (target != alone or "COMPAT_FORK" in os.environ):
             pytest.skip(f"{marker}: {found.args[0]}")
+    if item.path.stem in prefix.SUITES_NOT_REACHED:
+        clusters.refuse_prefix()
     if found := item.get_closest_marker("open_cluster"):
         secured.needs_open_cluster(found.args[0])
     for found in item.iter_markers("needs"):

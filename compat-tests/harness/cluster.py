@@ -18,8 +18,12 @@ REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 CACHE = REPOSITORY / ".cache"
 ORACLE = pathlib.Path(os.environ.get("COMPAT_ORACLE", CACHE / "oracle"))
 BIN_DIR = pathlib.Path(os.environ.get("MESOS_BIN_DIR", REPOSITORY / "target" / "debug")).absolute()
-INSTALLED = pathlib.Path(os.environ.get("COMPAT_UPSTREAM_PREFIX", "/nowhere"))  # sbin, bin, libexec/mesos of a genuine 1.11.0
+HAS_PREFIX = bool(os.environ.get("COMPAT_UPSTREAM_PREFIX"))
+#: Has libexec/mesos of a genuine 1.11.0, and perhaps sbin.
+INSTALLED = pathlib.Path(os.environ.get("COMPAT_UPSTREAM_PREFIX") or "/nowhere")
+HAS_THEIR_DAEMONS = (INSTALLED / "sbin/mesos-agent").exists()
 THEIR_HELPERS = INSTALLED / "libexec/mesos"
+ORACLE_HELPERS = THEIR_HELPERS if HAS_PREFIX else BIN_DIR  # PyPI's release has none
 # Each user has one, because nobody else can write to it.
 SCRATCH_NAME = f"mesos-compat-{os.getuid()}".removesuffix("-0")
 SCRATCH = pathlib.Path(os.environ.get("COMPAT_SCRATCH", tempfile.gettempdir())) / SCRATCH_NAME
@@ -30,6 +34,12 @@ def with_openssl():
     if not (CACHE / "openssl-1.0/complete").exists():
         pytest.skip("OpenSSL 1.0 is not installed: see the first lines of the run")
     return {"LD_LIBRARY_PATH": str(CACHE / "openssl-1.0")}
+
+
+def refuse_prefix():
+    """For a case in which Apache's agent can run only our executors or helpers."""
+    if HAS_PREFIX:
+        pytest.skip("COMPAT_UPSTREAM_PREFIX does not reach this case, which would run our helpers")
 
 
 def scratch(name):
@@ -172,15 +182,22 @@ class OracleMaster(Daemon):
         super().__init__("oracle-master", port or free_port(), directory)
         self.delegate = delegate
         self.agents, self.flags, self.extra = agents, dict(flags or {}, **(agent_flags or {})), environment or {}
+        # The helpers of 1.11.0 do not fit the agents of older releases.
+        self.is_older = "MESOS_DRIVER_EGGS" in self.extra
+        self.launcher_dir = launcher_dir or (BIN_DIR if self.is_older else ORACLE_HELPERS)
         if agents:
             self.flags = dict(dict(launcher="posix", isolation="posix/cpu,posix/mem", systemd_enable_support="false",
-                                   launcher_dir=str(launcher_dir), hostname="localhost", agent_subsystems=""), **self.flags)
+                                   launcher_dir=str(self.launcher_dir), hostname="localhost",
+                                   agent_subsystems=""), **self.flags)
             if not self.flags["agent_subsystems"]:
                 del self.flags["agent_subsystems"]
 
     def launch(self):
         if cgroups.V2 and (self.flags.get("launcher") == "linux" or "docker" in str(self.flags.get("containerizers"))):
             pytest.skip("Apache Mesos 1.11.0 does not support cgroups v2")
+        if str(self.flags.get("launcher_dir")) == str(BIN_DIR) and not self.is_older:
+            refuse_prefix()
+
         # Where it listens is not for this process's flags to say: libprocess is initialised before.
         listen = {"ip", "advertise_ip", "ip6"}
         given = self.flags | secured.master_flags(self.flags) | secured.agent_flags(self.flags)
@@ -284,7 +301,8 @@ class OracleAgent(OracleMaster):
 
     def __init__(self, master, flags=None, **more):
         flags = dict(flags or {}, **{"zk" if master.startswith("zk://") else "master": master})
-        super().__init__(agents=1, launcher_dir=BIN_DIR, flags={"registry": "in_memory"}, agent_flags=flags, delegate="slave(1)", **more)
+        super().__init__(agents=1, flags={"registry": "in_memory"}, agent_flags=flags,
+                         delegate="slave(1)", **more)
         self.master = master
 
     def start(self, wait=True):
@@ -330,7 +348,7 @@ class Cluster:
     HELPERS = ["mesos-executor", "mesos-default-executor", "mesos-containerizer", "mesos-io-switchboard", "mesos-fetcher"]
     # Each part is of this build or of Apache Mesos 1.11.0: (master, agent, directory of executors and helpers).
     # A "genuine" cluster is one process from PyPI; the kinds with an installed part need COMPAT_UPSTREAM_PREFIX.
-    KINDS = {"genuine": (OracleMaster, None, THEIR_HELPERS if THEIR_HELPERS.exists() else BIN_DIR),
+    KINDS = {"genuine": (OracleMaster, None, ORACLE_HELPERS),
              "ours": (OurMaster, OurAgent, BIN_DIR),
              "mixed": (OracleMaster, OurAgent, BIN_DIR),
              "installed": (InstalledMaster, InstalledAgent, THEIR_HELPERS),

@@ -103,6 +103,8 @@ class Guarded:
 
     def helpers(self) -> pathlib.Path:
         """Where `nobody` can run them."""
+        if self.agent.kind == "upstream" and clusters.HAS_PREFIX:
+            return clusters.THEIR_HELPERS
         if all(above.stat().st_mode & 1 for above in (clusters.BIN_DIR.resolve() / "any").parents):
             return clusters.BIN_DIR
         for name in clusters.Cluster.HELPERS:

@@ -36,7 +36,9 @@ class ReleasedAgent(FollowingAgent):
     program, launcher_dir = RELEASED / "mesos-agent", RELEASED
 
 
-BUILDS = dict(AGENTS, released=ReleasedAgent, **({"upstream": InstalledAgent} if clusters.INSTALLED.exists() else {}))
+BUILDS = dict(AGENTS, released=ReleasedAgent)
+if clusters.HAS_THEIR_DAEMONS:
+    BUILDS["upstream"] = InstalledAgent
 
 
 def content(path: pathlib.Path) -> bytes:

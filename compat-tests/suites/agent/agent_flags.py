@@ -48,7 +48,8 @@ def open_to_all(kind):
 
 def test_only_a_task_gets_the_umask_of_an_agent_that_is_open_to_all(target, daemons):
     if target == "upstream":
-        master = agent = daemons(open_to_all(clusters.OracleMaster)(agents=1, launcher_dir=clusters.BIN_DIR, flags={"registry": "in_memory"})).start()
+        kind = open_to_all(clusters.OracleMaster)
+        master = agent = daemons(kind(agents=1, flags={"registry": "in_memory"})).start()
         master.until(lambda: clusters.agent_active(master.address), 20, "its agent is registered")
     else:
         master = daemons(open_to_all(clusters.OurMaster)({"registry": "replicated_log"})).start()

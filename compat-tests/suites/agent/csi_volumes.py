@@ -7,14 +7,14 @@ import sys
 import pytest
 
 from harness.cgroups import no_cgroup_is_left, remove_all_cgroups, why_not  # noqa: F401
-from harness.cluster import INSTALLED
+from harness.cluster import HAS_THEIR_DAEMONS
 from harness.storage import LINUX, PLUGIN, config, volume
 from harness.takeover import Node
 from harness.tasks import command_task
 from harness.waiting import eventually
 
 pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not()))]
-if not INSTALLED.exists():
+if not HAS_THEIR_DAEMONS:
     pytestmark.append(pytest.mark.ours_only("an in-process agent of the oracle has no CSI server: COMPAT_UPSTREAM_PREFIX"))
 WHOSE = ["managed", "unmanaged", "configured later"]
 

@@ -43,7 +43,7 @@ def launch(scheduler, offers, name, command):
 def test_a_task_gets_the_limit_that_its_agent_was_started_with(target, daemons, framework):
     if target == "upstream":
         kind = limited(clusters.OracleMaster, 1000)
-        master = agent = daemons(kind(agents=1, launcher_dir=clusters.BIN_DIR, flags={"registry": "in_memory"})).start()
+        master = agent = daemons(kind(agents=1, flags={"registry": "in_memory"})).start()
         master.until(lambda: clusters.agent_active(master.address), 20, "its agent is registered")
     else:
         master = daemons(limited(clusters.OurMaster, 1000)()).start()

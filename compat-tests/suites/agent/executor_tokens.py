@@ -30,7 +30,7 @@ def guarded(request, target, tmp_path_factory):
                  http_credentials=directory / "credentials", resources=clusters.Cluster.RESOURCES, acls=json.dumps(NOBODY))
     before = request.session.testsfailed
     if target == "upstream":
-        daemons = [clusters.OracleMaster(agents=1, launcher_dir=clusters.BIN_DIR, environment=clusters.with_openssl(), flags=dict(
+        daemons = [clusters.OracleMaster(agents=1, environment=clusters.with_openssl(), flags=dict(
             registry="in_memory", credentials=directory / "credentials"), agent_flags=flags).start()]
         http_, http.CREDENTIALS = http.CREDENTIALS, "ops:ops-s"
         eventually(lambda: clusters.agent_active(daemons[0].address), 20, "the agent is registered")

@@ -216,7 +216,7 @@ def test_the_old_name_cgroups_works_only_on_this_build(target, leader):
 @pytest.fixture
 def daemon_kind(target):
     """For what `main` of the agent does, which an agent inside a master's process skips."""
-    if target == "upstream" and not clusters.INSTALLED.exists():
+    if target == "upstream" and not clusters.HAS_THEIR_DAEMONS:
         pytest.skip("the agent is a part of its master's process")
     return clusters.agent_of(target)
 

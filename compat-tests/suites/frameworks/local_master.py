@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from harness import bindings, java, privileges
-from harness.cluster import BIN_DIR, Cluster, plain_environment, scratch
+from harness.cluster import BIN_DIR, ORACLE_HELPERS, Cluster, plain_environment, scratch
 from harness.driver import Driver, LineProcess
 from harness.long import long
 from harness.ports import free_port
@@ -78,7 +78,8 @@ def start(target, home):
         python, environment = bindings.python("python3"), plain_environment() | bindings.VARIABLES
         if target == "upstream":
             python, environment = Driver.interpreter()
-            environment |= {"MESOS_LAUNCHER_DIR": str(BIN_DIR), "MESOS_LAUNCHER": "posix", "MESOS_SYSTEMD_ENABLE_SUPPORT": "false"}
+            environment |= {"MESOS_LAUNCHER_DIR": str(ORACLE_HELPERS), "MESOS_LAUNCHER": "posix",
+                            "MESOS_SYSTEMD_ENABLE_SUPPORT": "false"}
         environment |= {"MESOS_REGISTRATION_BACKOFF_FACTOR": "10ms", "MESOS_ALLOCATION_INTERVAL": "50ms"}
         return LineProcess([python, "-uc", PROGRAM], environment | variables, log=home / "log", cwd=home)
 

@@ -422,7 +422,8 @@ def own_agent(request, target, tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(http, "CREDENTIALS", "boss:boss")
         if target == "upstream":
-            master = clusters.OracleMaster(agents=1, launcher_dir=clusters.BIN_DIR, agent_flags=dict(flags, credentials=path, registry="in_memory")).start()
+            of_both = dict(flags, credentials=path, registry="in_memory")
+            master = clusters.OracleMaster(agents=1, agent_flags=of_both).start()
             eventually(lambda: clusters.agent_active(master.address), 20, "the agent is registered")
             daemons = [master]
         else:

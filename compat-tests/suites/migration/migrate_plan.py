@@ -46,7 +46,8 @@ MODULE = 'const char *org_example_Hook[8] = {"2", "1.11.0", "Hook", "author", "m
 def genuine(daemons, flags, **more):
     """A master with an agent in its process."""
     flags = {name: value if isinstance(value, str) else json.dumps(value) for name, value in flags.items()}
-    master = daemons(clusters.OracleMaster(agents=1, launcher_dir=clusters.BIN_DIR, flags={"registry": "in_memory"} | flags, **more)).start()
+    master = clusters.OracleMaster(agents=1, flags={"registry": "in_memory"} | flags, **more)
+    daemons(master).start()
     master.until(lambda: clusters.agent_active(master.address), 60, "its agent has registered")
     return master
 

@@ -84,6 +84,6 @@ def test_apache_mesos_refuses_exactly_these_settings(case, tmp_path, daemons):
         flags[name.removeprefix("MESOS_").lower()] = value
     else:
         environment[name] = value
-    apache = daemons(OracleMaster(agents=1, launcher_dir=BIN_DIR, flags=flags, environment=environment)).launch()
+    apache = daemons(OracleMaster(agents=1, flags=flags, environment=environment)).launch()
     eventually(lambda: not apache.alive() or "Finished recovery" in apache.log(), 60, "the start or exit of the agent")
     assert apache.alive() == (case in ACCEPTED), apache.log()[-2000:]

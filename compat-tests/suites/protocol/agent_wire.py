@@ -14,7 +14,8 @@ from harness.tasks import custom_task
 from harness.waiting import eventually, never
 
 # Recordings stand for a genuine agent that shares its master's process; one that is installed plays itself.
-alone = (lambda test: test) if clusters.INSTALLED.exists() else pytest.mark.ours_only("no genuine agent of its own: COMPAT_UPSTREAM_PREFIX")
+alone = (lambda test: test) if clusters.HAS_THEIR_DAEMONS else pytest.mark.ours_only(
+    "no genuine agent of its own: COMPAT_UPSTREAM_PREFIX")
 FLOWS = clusters.REPOSITORY / "compat-tests/captures/cluster/flows"
 COMPARED = ["RegisterSlaveMessage", "ReregisterSlaveMessage", "UpdateSlaveMessage", "StatusUpdateMessage", "ExitedExecutorMessage",
             "PongSlaveMessage", "StatusUpdateAcknowledgementMessage"]

@@ -99,7 +99,8 @@ def test_a_task_runs_where_everything_is_encrypted(target, start, daemons, certi
                  executor_environment_variables=json.dumps(start.variables()))
     if target == "upstream":
         monkeypatch.setattr(http, "TLS", client(certificates))
-        master = daemons(clusters.OracleMaster(agents=1, launcher_dir=clusters.BIN_DIR, flags={"registry": "in_memory"}, agent_flags=flags,
+        master = daemons(clusters.OracleMaster(agents=1, flags={"registry": "in_memory"},
+                                               agent_flags=flags,
                                                environment=clusters.with_openssl() | start.variables())).start()
         eventually(lambda: clusters.agent_active(master.address), 20, "the agent is registered")
     else:

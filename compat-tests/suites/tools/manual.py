@@ -180,6 +180,7 @@ def test_the_rpm_runs_a_task_and_keeps_settings_and_the_library_of_apache_mesos(
 
 def their_package(directory):
     """It starts the genuine agent of PyPI with the settings under /etc; executors and helpers, which that lacks, are ours."""
+    clusters.refuse_prefix()
     variables = f"LD_LIBRARY_PATH={clusters.oracle_environment()['LD_LIBRARY_PATH']} LIBPROCESS_PORT=5051 MESOS_REGISTRY=in_memory"
     files = {
         "DEBIAN/control": "Package: mesos\nVersion: 1.11.0-2.0.1\nArchitecture: all\nMaintainer: none <none@localhost>\nDescription: none\n",

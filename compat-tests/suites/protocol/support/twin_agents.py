@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from google.protobuf.json_format import MessageToDict, ParseDict
 
 from harness import http, messages
-from harness.cluster import BIN_DIR, INSTALLED, InstalledAgent, OracleAgent, OurAgent
+from harness.cluster import BIN_DIR, HAS_THEIR_DAEMONS, InstalledAgent, OracleAgent, OurAgent
 from harness.golden import differences, steady
 from harness.messages import decode
 from harness.sim_master import OBSERVER, SimMaster
@@ -210,7 +210,7 @@ class TwinAgents:
     """With target ours, a genuine agent and ours; with target upstream two genuine ones."""
 
     def __init__(self, target, **flags):
-        genuine = InstalledAgent if INSTALLED.exists() else OracleAgent
+        genuine = InstalledAgent if HAS_THEIR_DAEMONS else OracleAgent
         self.sides = [Twin(genuine, **flags), Twin(genuine if target == "upstream" else OurAgent, **flags)]
         self.each(lambda side: side.start())
 
