@@ -200,7 +200,7 @@ class OracleMaster(Daemon):
 
         # Where it listens is not for this process's flags to say: libprocess is initialised before.
         listen = {"ip", "advertise_ip", "ip6"}
-        given = self.flags | secured.master_flags(self.flags) | secured.agent_flags(self.flags)
+        given = self.flags | secured.oracle_flags(self.flags)
         flags = {f"{'LIBPROCESS' if k in listen else 'MESOS'}_{k.upper()}": str(v)
                  for k, v in given.items()}
         flags.setdefault("MESOS_HOSTNAME", "localhost")
@@ -268,6 +268,9 @@ class OurAgent(Daemon):
         return [f"--{k}={v}" for k, v in flags.items()]
 
     def start(self, wait=True):
+        if self.on_old_kernel:
+            # OpenSSL sees the real version, and so does not use /dev/urandom in place of getrandom.
+            secured.needs_open_cluster("OpenSSL has no entropy on the simulated Linux 3.10")
         self.spawn(old_kernel.PREFIX * self.on_old_kernel + [self.program] + self.arguments(),
                    dict(plain_environment(), **self.extra), cwd=self.directory)
         if wait:

@@ -178,6 +178,18 @@ def agent_flags(own: Mapping[str, Any]) -> Flags:
     return flags
 
 
+def oracle_flags(own: Mapping[str, Any]) -> Flags:
+    """PyPI's master and agents share one process and its flags."""
+    if not ENABLED:
+        return {}
+
+    # Unlike the daemons, that process does not authenticate /files, so its readers are anonymous.
+    rules = acls()
+    for action in "access_sandboxes", "access_mesos_logs":
+        rules[action][0]["principals"] = {"type": "ANY"}
+    return master_flags(own) | agent_flags(own) | {"acls": json.dumps(rules)}
+
+
 def with_common_flags(own: Mapping[str, Any], flags: Flags) -> Flags:
     flags = flags | {
         "acls": f"file://{files()}/acls",

@@ -30,6 +30,7 @@ class Part:
     name: str
     script: str
     suites: list[str] = dataclasses.field(default_factory=list)
+    folder: str = ""
     command: str = ""
     k: str = ""
     target: str = "ours"
@@ -82,6 +83,9 @@ def of_groups(table: dict[str, Any], suites: dict[str, str]) -> Iterator[Part]:
 def read(suites: dict[str, str]) -> list[Part]:
     table = read_toml(pathlib.Path(__file__).with_name("parts.toml"))
     singles = [Part(name, script, **fields) for script in ("compat", "soak") for name, fields in table[script].items()]
+    for part in singles:
+        if part.folder:
+            part.suites = in_folder(part.folder)
     return [*of_groups(table, suites), *singles]
 
 

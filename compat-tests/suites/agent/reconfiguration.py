@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from harness import http
+from harness import http, secured
 from harness.batch import Batch
 from harness.cli import Mesos
 from harness.cluster import OurAgent, agent_active
@@ -39,6 +39,7 @@ class Reconfigured(OwnCluster):
         """A reservation, a task with a port and a volume, a pod, and a task that has ended."""
         for call, part in ("RESERVE_RESOURCES", {"resources": [RESERVATION]}), ("CREATE_VOLUMES", {"volumes": [VOLUME]}):
             body = {"type": call, call.lower(): part | {"agent_id": {"value": self.agent_id}}}
+            body = secured.with_principal(body, secured.OPERATOR)
             assert http.post_json(self.master.address, "/api/v1", body).status == 202
 
         def operations(offer):

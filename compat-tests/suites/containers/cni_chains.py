@@ -94,7 +94,7 @@ def test_the_address_of_a_result_is_in_the_status_and_in_etc_hosts(site: LinuxAg
 def test_every_plugin_of_a_list_attaches_and_after_a_restart_detaches(site: LinuxAgent, files: pathlib.Path, network: str) -> None:
     task = site.launch(f"cat /proc/sys/net/core/somaxconn; exec {sys.executable} -m http.server 8080 >&2", mapped(network, 31007))
     [[address]] = addresses(site.reaches(task, "TASK_RUNNING"))
-    assert eventually(lambda: http.get(f"{HOST}:31007", "/out").text) == "77\n"
+    assert eventually(lambda: http.get_plain(f"{HOST}:31007", "/out").text) == "77\n"
     assert (files / network / address).exists()
     site.restart()
     assert address in http.get(site.agent.address, "/containers").text

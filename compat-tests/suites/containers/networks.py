@@ -170,7 +170,7 @@ def test_a_port_of_the_machine_leads_to_one_of_the_container(cluster, v1):
     mapped = {"name": "mapped", "port_mappings": [{"host_port": port, "container_port": 8080}]}
     scheduler = start(v1, f"echo hello > index.html; exec {server}", mapped)
     scheduler.update_to("t", "TASK_RUNNING")
-    assert eventually(lambda: http.get(f"{HOST}:{port}", "/index.html").text, 10, "the server answers") == "hello\n"
+    assert eventually(lambda: http.get_plain(f"{HOST}:{port}", "/index.html").text) == "hello\n"
     assert f"--dport {port}" in nat()
     scheduler.kill("t", cluster.agent_id)
     scheduler.update_to("t", "TASK_KILLED")
@@ -235,12 +235,12 @@ def test_a_container_that_listens_on_a_port_that_it_does_not_have_is_ended(daemo
                                   "allocation_info": {"role": "compat"}})
     before = scheduler.mark()
     scheduler.accept(offers, [{"type": "LAUNCH", "launch": {"task_infos": tasks[:1]}}], filters={"refuse_seconds": 0.0})
-    assert eventually(lambda: http.get("127.0.0.1:31006", "/").status, 20, "the server answers") == 200
+    assert eventually(lambda: http.get_plain("127.0.0.1:31006", "/").status) == 200
     scheduler.launch(scheduler.offers(since=before), tasks[1:])
     container = scheduler.update("on-31005", "TASK_STARTING")["container_status"]["container_id"]["value"]
     status = scheduler.update_to("on-31005", "TASK_FAILED")
     assert status["reason"] == "REASON_CONTAINER_LIMITATION", status
     assert status["message"].endswith(f"Container {container} is listening on unallocated port(s): [31005-31005]"), status
-    assert http.get("127.0.0.1:31006", "/").status == 200
+    assert http.get_plain("127.0.0.1:31006", "/").status == 200
     scheduler.call("TEARDOWN", expect=None)
     scheduler.close()

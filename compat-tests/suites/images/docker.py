@@ -226,7 +226,7 @@ def test_a_container_in_a_bridge_publishes_its_ports_and_is_checked_from_within(
            container=container(network="BRIDGE", port_mappings=[{"host_port": port, "container_port": 80, "protocol": "tcp"}]))
     healthy = update_with(scheduler, lambda status: "healthy" in status)
     assert (healthy["healthy"], healthy["reason"]) == (True, "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED")
-    assert http.get(f"127.0.0.1:{port}", "/page").text == "hello\n"
+    assert http.get_plain(f"127.0.0.1:{port}", "/page").text == "hello\n"
     found, status = inspected(scheduler)
     address = found["NetworkSettings"]["Networks"]["bridge"]["IPAddress"]
     for status in (status, healthy):
@@ -247,7 +247,7 @@ def update_with(scheduler, wanted):
 
 def http_answers(port):
     try:
-        return http.get(f"127.0.0.1:{port}", "/")
+        return http.get_plain(f"127.0.0.1:{port}", "/")
     except OSError:
         return None
 

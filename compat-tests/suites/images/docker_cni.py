@@ -54,7 +54,7 @@ class Host:
     def serves(self, task):
         address = address_in(self.site.reaches(task, "TASK_RUNNING"))
         assert address in self.leases()
-        assert eventually(lambda: http.get(f"{address}:80", "/"), 20, "the task answers").text == "hello\n"
+        assert eventually(lambda: http.get_plain(f"{address}:80", "/")).text == "hello\n"
         return task
 
     def start(self, **more):
@@ -147,7 +147,7 @@ def test_an_orphan_keeps_its_address_as_long_as_it_runs(host):
     address = address_in(host.site.reaches(task, "TASK_RUNNING"))
     host.site.restart(docker_kill_orphans="false")
     host.site.kill(host.start())
-    assert http.get(f"{address}:80", "/").text == "hello\n"
+    assert http.get_plain(f"{address}:80", "/").text == "hello\n"
     host.site.restart(docker_kill_orphans="true")
     host.site.until_idle()
     host.until_clean()

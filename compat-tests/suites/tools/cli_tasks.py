@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from harness import http
+from harness import http, secured
 from harness.cli import Mesos
 from harness.cluster import free_port
 from harness.messages import resources, scalar
@@ -90,6 +90,7 @@ def test_a_volume_and_then_its_reservation_are_removed(cluster, v1, mesos):
     volume = disk | {"disk": {"persistence": {"id": "pg-data"}, "volume": {"mode": "RW", "container_path": "data"}}}
     for call, part in ("RESERVE_RESOURCES", {"resources": [disk, cpus]}), ("CREATE_VOLUMES", {"volumes": [volume]}):
         body = {"type": call, call.lower(): part | {"agent_id": {"value": cluster.agent_id}}}
+        body = secured.with_principal(body, secured.OPERATOR)
         assert http.post_json(cluster.master.address, "/api/v1", body).status == 202
     scheduler = dev(v1).subscribe()
     offers = scheduler.offers()
