@@ -10,7 +10,7 @@ import pytest
 
 from formats.machine import own_network
 
-from . import dockerd
+from . import dockerd, secured
 from .batch import Json
 from .cgroups import why_not
 from .cluster import REPOSITORY
@@ -19,6 +19,8 @@ from .dockerd import IMAGE
 # What Python needs, and the program of the executor.
 HOST_FILES = [{"host_path": path, "container_path": path, "mode": "RO"} for path in sorted(
     {"/usr", "/lib", "/lib64", "/bin", str(REPOSITORY), os.path.realpath(sys.prefix), sys.base_prefix})]
+HOST_FILES += [{"host_path": str(file), "container_path": str(file), "mode": "RO"}
+               for file in secured.executor_files()]
 REASON = why_not() or dockerd.why_not()
 IMAGES = {"isolation": "filesystem/linux,docker/runtime,disk/du", "image_providers": "docker"}
 

@@ -28,6 +28,8 @@ OPERATOR = "operator"
 FRAMEWORK = "p"  # the principal that suites put in their reservations and volumes
 AGENT = "agent"
 
+EXECUTOR_FILES = ["root", "executor", "executor.key"]
+
 #: The operator may do everything, and the other principals only this.
 PERMISSIONS = {
     AGENT: ["register_agents", "reserve_resources"],
@@ -38,9 +40,10 @@ PERMISSIONS = {
     ],
 }
 
-#: The suites' container networks. Agents are their gateways, and connect to v0 executors in them.
-NETWORKS = ["10.76.0", *(f"10.77.{number}" for number in range(10)), "10.78.0", "10.79.0"]
-HOSTS = {"machine": [1], "executor": [*range(1, 40), *range(130, 135)]}
+#: The suites' container networks, and how many of their addresses the executors' certificate lists.
+#: Agents are the gateways, and verify the address of a v0 executor when they connect to it.
+NETWORKS = {"10.76.0": 140, "10.77.0": 254, "10.78.0": 20, "10.79.0": 20}
+NETWORKS |= {f"10.77.{number}": 20 for number in range(1, 10)}
 
 
 def password(principal: str) -> str:
@@ -53,7 +56,7 @@ def login(principal: str) -> str:
 
 @functools.cache
 def files() -> pathlib.Path:
-    """The directory of this process's certificates, credentials and ACLs."""
+    """The directory of this process's certificates and credentials."""
     directory = pathlib.Path(tempfile.mkdtemp(prefix="mesos-secured-"))
     atexit.register(shutil.rmtree, directory, ignore_errors=True)
     write_certificates(directory)
@@ -64,11 +67,10 @@ def files() -> pathlib.Path:
     (directory / "http-credentials").write_text(json.dumps({"credentials": [accounts[OPERATOR]]}))
     (directory / "credential").write_text(json.dumps(accounts[AGENT]))
     (directory / "token-key").write_text(secrets.token_hex(32))
-    (directory / "acls").write_text(json.dumps(acls()))
 
     # Executors run as their tasks' users.
     for file in directory.iterdir():
-        file.chmod(0o644 if file.name in ("root", "executor", "executor.key") else 0o600)
+        file.chmod(0o644 if file.name in EXECUTOR_FILES else 0o600)
     directory.chmod(0o755)
     return directory
 
@@ -79,23 +81,30 @@ def write_certificates(directory: pathlib.Path) -> None:
     pki.issue(directory / "root", "root", pki.CA)
     pki.issue(intermediate, "intermediate", pki.CA, ca=directory / "root")
 
-    for name, hosts in HOSTS.items():
-        addresses = [f"IP:{network}.{host}" for network in NETWORKS for host in hosts]
+    gateways = [f"IP:{network}.1" for network in NETWORKS]
+    members = [f"IP:{network}.{n + 1}" for network, count in NETWORKS.items() for n in range(count)]
+    for name, addresses in ("machine", gateways), ("executor", members):
         path = directory / name
         pki.issue(path, name, pki.leaf(",".join([pki.LOCALHOST, *addresses])), ca=intermediate)
         path.write_text(path.read_text() + intermediate.read_text())
 
 
-def acls() -> dict[str, Any]:
-    """One rule for each action of the schema."""
+def acls(own: Mapping[str, Any]) -> dict[str, Any]:
+    """One rule for each action of the schema, after the rules in the flags `own`."""
     from .messages import message_class
+
+    text = str(own.get("acls", "{}"))
+    if not text.startswith("{") or "permissive" in text:
+        needs_open_cluster("the case has complete ACLs of its own")
+    earlier = json.loads(text)
 
     rules: dict[str, Any] = {"permissive": False}
     for action in message_class("mesos.ACLs").DESCRIPTOR.fields:
         if action.message_type:
             others = [name for name, actions in PERMISSIONS.items() if action.name in actions]
             objects = {field.name: {"type": "ANY"} for field in action.message_type.fields}
-            rules[action.name] = [objects | {"principals": {"values": [OPERATOR, *others]}}]
+            rule = objects | {"principals": {"values": [OPERATOR, *others]}}
+            rules[action.name] = [*earlier.get(action.name, []), rule]
     return rules
 
 
@@ -115,6 +124,11 @@ def tls_variables(certificate: str = "machine") -> dict[str, str]:
         "HOSTNAME_VALIDATION_SCHEME": "openssl",
     }
     return {f"LIBPROCESS_SSL_{name}": str(value) for name, value in settings.items()}
+
+
+def executor_files() -> list[pathlib.Path]:
+    """What an executor needs in a container that has its own file system."""
+    return [files() / name for name in EXECUTOR_FILES] if ENABLED else []
 
 
 def executor_variables() -> set[str]:
@@ -184,21 +198,20 @@ def oracle_flags(own: Mapping[str, Any]) -> Flags:
         return {}
 
     # Unlike the daemons, that process does not authenticate /files, so its readers are anonymous.
-    rules = acls()
+    rules = acls(own)
     for action in "access_sandboxes", "access_mesos_logs":
-        rules[action][0]["principals"] = {"type": "ANY"}
+        rules[action][-1]["principals"] = {"type": "ANY"}
     return master_flags(own) | agent_flags(own) | {"acls": json.dumps(rules)}
 
 
 def with_common_flags(own: Mapping[str, Any], flags: Flags) -> Flags:
     flags = flags | {
-        "acls": f"file://{files()}/acls",
         "authenticate_http_readonly": "true",
         "authenticate_http_readwrite": "true",
     }
     if flags.keys() & own.keys():
-        needs_open_cluster("the case sets up authentication or ACLs itself")
-    return flags
+        needs_open_cluster("the case sets up authentication itself")
+    return flags | {"acls": json.dumps(acls(own))}
 
 
 def needs_open_cluster(reason: str) -> None:

@@ -347,7 +347,8 @@ def test_the_agents_state_shows_executors_and_tasks_as_upstream(cluster, watched
 def test_the_masters_state_shows_the_tasks_as_upstream(cluster, watched, golden):
     text = http.get(cluster.master.address, "/master/state").text
     parsed = next(f for f in dict(shapes.parse(text)[1])["frameworks"] if dict(f[1])["id"] == watched.framework_id)
-    golden.check("master framework", shapes.shape(parsed))
+    golden.check("master framework", shapes.shape(parsed),
+                 but="principal" if secured.ENABLED else None)
     mine = own(json.loads(text)["frameworks"], watched)[0]
     golden.check("resources in use", {k: mine["used_resources"][k] for k in ("cpus", "mem")})
     assert {t["id"]: t["executor_id"] for t in mine["tasks"]} == {"watched": "", "custom-task": "custom"}

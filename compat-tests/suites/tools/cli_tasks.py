@@ -23,7 +23,8 @@ def mesos(cluster, tmp_path):
 
 @pytest.fixture
 def execute(cluster):
-    return f"execute --master={cluster.master.address} --task_exit_status"
+    login = " ".join(secured.framework_arguments())
+    return f"execute --master={cluster.master.address} --task_exit_status {login}"
 
 
 def test_a_failed_task_shows_why(cluster, mesos, execute):
