@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import shutil
 import sys
 from collections.abc import Iterator
 from typing import Any
@@ -13,7 +14,7 @@ from formats.machine import own_network
 from . import dockerd, secured
 from .batch import Json
 from .cgroups import why_not
-from .cluster import REPOSITORY
+from .cluster import BIN_DIR, REPOSITORY
 from .dockerd import IMAGE
 
 # What Python needs, and the program of the executor.
@@ -44,6 +45,14 @@ docker_daemon = pytest.fixture(running_daemon, name="docker_daemon")
 
 def container(volumes: Any = (), more: Any = None, **info: Any) -> Json:
     return dict({"type": "DOCKER", "docker": dict(dict(image=IMAGE), **info), "volumes": list(volumes)}, **(more or {}))
+
+
+def make_mesos_image(name: str) -> None:
+    """For `--docker_mesos_image`."""
+    files = [shutil.which("docker"), BIN_DIR / "mesos-docker-executor"]
+    if secured.ENABLED:
+        files += [BIN_DIR / "mesos-tls-relay", *secured.executor_files()]
+    dockerd.make_image(name, files)
 
 
 def text_of(path: pathlib.Path) -> bytes:

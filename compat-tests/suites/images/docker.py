@@ -10,8 +10,8 @@ import socket
 
 import pytest
 
-from harness import dockerd, http, messages
-from harness.cluster import BIN_DIR, REPOSITORY, Cluster
+from harness import docker_tasks, dockerd, http, messages
+from harness.cluster import REPOSITORY, Cluster
 from harness.docker_tasks import HOST_FILES, container, daemon, text_of  # noqa: F401
 from harness.dockerd import IMAGE, docker
 from harness.golden import steady
@@ -508,7 +508,7 @@ def test_a_container_does_not_outlive_its_executor(cluster, v1):
 def agent_in_container(cluster, daemons):
     """Another cluster of that kind, whose agent takes itself for one in a container: its executors get some, too."""
     program = shutil.which("docker")
-    dockerd.make_image("compat/mesos:1", [program, BIN_DIR / "mesos-docker-executor"])
+    docker_tasks.make_mesos_image("compat/mesos:1")
     made = Cluster(cluster.kind, **dict(AGENT_FLAGS, docker=program, docker_mesos_image="compat/mesos:1", docker_kill_orphans="false"))
     for daemon in reversed(made.daemons()):
         daemons(daemon)

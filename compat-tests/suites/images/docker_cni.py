@@ -7,8 +7,7 @@ from pathlib import Path
 import pytest
 
 from formats.machine import BRIDGE, SUBNET
-from harness import cgroups, dockerd, http
-from harness.cluster import BIN_DIR
+from harness import cgroups, docker_tasks, dockerd, http
 from harness.docker_tasks import container, daemon  # noqa: F401
 from harness.linux_agent import linux_agent
 from harness.long import long
@@ -182,7 +181,7 @@ def test_lists_and_namesakes_of_docker_networks_are_attached_and_ignored_network
 
 @long
 def test_an_executor_in_a_container_reports_the_address(host):
-    dockerd.make_image("compat/mesos:1", [shutil.which("docker"), BIN_DIR / "mesos-docker-executor"])
+    docker_tasks.make_mesos_image("compat/mesos:1")
     host.site.restart(docker=shutil.which("docker"), docker_mesos_image="compat/mesos:1", containerizers="docker")
     host.site.kill(host.start())
     host.until_clean()
