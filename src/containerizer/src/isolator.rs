@@ -194,6 +194,11 @@ pub trait Isolator: Debug + Send + Sync {
         Vec::new()
     }
 
+    /// Whether `isolate` is known to have failed before it mapped any host port. Must be quick.
+    fn failed_to_map_ports(&self, _id: &ContainerId) -> bool {
+        false
+    }
+
     /// Whether a failed `cleanup` is repeated in the background, because it depends on another program.
     fn retries_cleanup(&self) -> bool {
         false
@@ -288,6 +293,11 @@ impl Isolators {
             let mut ready = watches.iter_mut().map(|watch| watch.as_mut().poll(context));
             ready.find(std::task::Poll::is_ready).unwrap_or(std::task::Poll::Pending)
         }))
+    }
+
+    /// See [`Isolator::failed_to_map_ports`].
+    pub fn failed_to_map_ports(&self, id: &ContainerId) -> bool {
+        self.all.iter().any(|isolator| isolator.failed_to_map_ports(id))
     }
 
     /// See [`Isolator::metrics`].

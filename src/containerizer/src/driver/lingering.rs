@@ -49,6 +49,10 @@ impl Driver {
             return;
         }
         let id = &entry.container.id;
+        if self.steps.isolators.failed_to_map_ports(id) {
+            entry.acquired.ports.clear();
+        }
+
         let gpus = self.steps.config.gpus.as_ref();
         let gpus = gpus.and_then(|gpus| Some(gpus.allocator().held(id)?.len()));
         self.notify(Notice::Lingers {

@@ -16,6 +16,7 @@ mod networks;
 mod orphans;
 mod record;
 mod survivors;
+mod unmapped;
 mod version;
 
 use std::collections::{BTreeSet, HashMap};
@@ -77,11 +78,19 @@ struct Attachable {
     records: PathBuf,
     backlog: orphans::Backlog,
     failures: lost_namespace::Failures,
+    unmapped: unmapped::Unmapped,
 }
 
 impl Attachable {
     fn attachment<'a>(&'a self, id: &'a ContainerId) -> Attachment<'a> {
-        Attachment { networks: &self.networks, failures: &self.failures, id, directory: self.root.join(id.to_string()), record: self.records.join(id.to_string()) }
+        Attachment {
+            networks: &self.networks,
+            failures: &self.failures,
+            unmapped: &self.unmapped,
+            id,
+            directory: self.root.join(id.to_string()),
+            record: self.records.join(id.to_string()),
+        }
     }
 
     /// Restores the directories that a reboot has removed. A record that cannot be used now is kept for the next start.
@@ -158,7 +167,14 @@ fn attachable(config: &Config, root: &str, records: &str) -> Result<Option<Arc<A
         let root = root.display();
         format!("Failed to create CNI network information root directory at '{root}': {}", stout::strerror(&error))
     })?;
-    Ok(Some(Arc::new(Attachable { networks, root, records: config.work_dir.join(records), backlog: Default::default(), failures: Default::default() })))
+    Ok(Some(Arc::new(Attachable {
+        networks,
+        root,
+        records: config.work_dir.join(records),
+        backlog: Default::default(),
+        failures: Default::default(),
+        unmapped: Default::default(),
+    })))
 }
 
 /// A mapping takes a port from whoever listens there, the agent included.
@@ -469,6 +485,18 @@ impl Isolator for NetworkCni {
         let Some(container) = containers.get(owner(&containers, id)) else { return Ok(ContainerStatus::default()) };
         let network_infos = container.networks.iter().filter_map(|network| describe(network).transpose());
         Ok(ContainerStatus { network_infos: network_infos.collect::<Result<_, _>>()?, ..ContainerStatus::default() })
+    }
+
+    fn failed_to_map_ports(&self, id: &ContainerId) -> bool {
+        let Some(attachable) = &self.attachable else { return false };
+        self.containers().get(id).is_some_and(|container| {
+            let all = container.networks.iter();
+            all.filter(|network| !network.asked.port_mappings.is_empty())
+                .map(|network| attachable.unmapped.contains(id, &network.name))
+                .reduce(|earlier, failed| earlier && failed)
+                // The mappings of an orphan are unknown.
+                .unwrap_or(false)
+        })
     }
 
     fn retries_cleanup(&self) -> bool {

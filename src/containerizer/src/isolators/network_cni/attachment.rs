@@ -22,6 +22,7 @@ use proto::mesos::internal::slave::cni::spec;
 
 use super::lost_namespace::{EmptyNamespace, Failures};
 use super::networks::{self, Configuration, Networks};
+use super::unmapped::Unmapped;
 use super::{Network, chain, survivors, version};
 use crate::concurrency::queues::Job;
 use crate::error::Error;
@@ -38,6 +39,7 @@ const RESULT: &str = "network.info";
 pub struct Attachment<'a> {
     pub networks: &'a Networks,
     pub failures: &'a Failures,
+    pub unmapped: &'a Unmapped,
     pub id: &'a ContainerId,
     pub directory: PathBuf,
     /// The file of its [record](super::record).
@@ -47,6 +49,18 @@ pub struct Attachment<'a> {
 pub struct DetachFailure {
     pub error: Error,
     may_map_ports: bool,
+}
+
+struct PluginFailure {
+    error: Error,
+    /// The plugin exited with an error. One that was killed or timed out may have done its work.
+    is_refusal: bool,
+}
+
+impl From<Error> for PluginFailure {
+    fn from(error: Error) -> Self {
+        Self { error, is_refusal: false }
+    }
 }
 
 fn with(what: String) -> impl FnOnce(std::io::Error) -> Error {
@@ -124,13 +138,20 @@ impl Attachment<'_> {
         found.ok_or_else(|| Error::program(format!("Unable to find the plugin {kind} required to {purpose} network '{name}'")))
     }
 
-    fn run(&self, plugin: &Path, action: Action, network: &Network, configuration: &str) -> Result<String, Error> {
+    fn run(
+        &self,
+        plugin: &Path,
+        action: Action,
+        network: &Network,
+        configuration: &str,
+    ) -> Result<String, PluginFailure> {
         let run_in = |namespace: Option<&Path>| self.run_in(namespace, plugin, action, network, configuration);
         if holds_namespace(&self.directory) {
             return run_in(Some(&self.namespace()));
         }
         if action == Action::Del {
-            match EmptyNamespace::new().map_err(Error::from).and_then(|empty| run_in(Some(&empty.path()))) {
+            let empty = EmptyNamespace::new().map_err(Error::from);
+            match empty.and_then(|empty| run_in(Some(&empty.path())).map_err(|one| one.error)) {
                 Ok(output) => return Ok(output),
                 Err(error) => tracing::info!("Repeating DEL without a network namespace, because it failed with an empty one: {error}"),
             }
@@ -138,7 +159,14 @@ impl Attachment<'_> {
         run_in(None)
     }
 
-    fn run_in(&self, namespace: Option<&Path>, plugin: &Path, action: Action, network: &Network, configuration: &str) -> Result<String, Error> {
+    fn run_in(
+        &self,
+        namespace: Option<&Path>,
+        plugin: &Path,
+        action: Action,
+        network: &Network,
+        configuration: &str,
+    ) -> Result<String, PluginFailure> {
         let call = Call {
             action,
             container: &self.id.to_string(),
@@ -158,14 +186,24 @@ impl Attachment<'_> {
         let (what, name) = (if action == Action::Add { "attach" } else { "detach" }, &network.name);
         let signal = if ended.status.code().is_none() { format!("it {}, ", ended.ending()) } else { String::new() };
         let to = if action == Action::Add { "to" } else { "from" };
-        Err(Error::program(format!(
+        let error = Error::program(format!(
             "The CNI plugin '{shown}' failed to {what} container {} {to} CNI network '{name}': {signal}stdout='{}', stderr='{}'",
             self.id, ended.excerpt(), ended.stderr
-        )))
+        ));
+        Err(PluginFailure { error, is_refusal: ended.status.code().is_some() })
     }
 
     /// Gives the container an interface in a network.
     pub fn attach(&self, network: &Network) -> Result<spec::NetworkInfo, Error> {
+        let mut may_map_ports = false;
+        let result = self.add(network, &mut may_map_ports);
+        if result.is_err() && !may_map_ports {
+            self.unmapped.add(self.id, &network.name);
+        }
+        result
+    }
+
+    fn add(&self, network: &Network, may_map_ports: &mut bool) -> Result<spec::NetworkInfo, Error> {
         let name = &network.name;
         let configurations = self.configurations(network)?;
         let directory = self.directory.join(name);
@@ -182,7 +220,12 @@ impl Attachment<'_> {
         let (mut output, mut result) = (String::new(), spec::NetworkInfo::default());
         for (plugin, configuration) in plugins.iter().zip(&configurations) {
             tracing::info!("Invoking CNI plugin '{}' to attach container {} to network '{name}'", plugin.display(), self.id);
-            output = self.run(plugin, Action::Add, network, &chain::input(configuration, &output))?;
+            let input = chain::input(configuration, &output);
+            let added = self.run(plugin, Action::Add, network, &input);
+            let is_refused = added.as_ref().is_err_and(|failure| failure.is_refusal);
+            *may_map_ports |= chain::maps_ports(configuration) && !is_refused;
+
+            output = added.map_err(|failure| failure.error)?;
             result = cni::parse_result(&output)
                 .map_err(|error| Error::wrap(format!("Failed to parse the output of the CNI plugin '{}'", plugin.display()), error))?;
             checkpoint::write(&interface.join(RESULT), output.as_bytes())
@@ -224,12 +267,14 @@ impl Attachment<'_> {
             tracing::info!("Invoking CNI plugin '{}' to detach container {} from network '{name}'", plugin.display(), self.id);
             let previous = if cni::result::is_at_least(configuration, [0, 4]) { result.as_str() } else { "" };
             self.run(&plugin, Action::Del, network, &chain::input(configuration, previous))
+                .map_err(|failure| failure.error)
         };
         // All are called: the first one frees the address.
         let results: Vec<_> = configurations.iter().rev().map(detach).collect();
         let is_address_free = results.last().is_some_and(Result::is_ok);
         let mut outcomes = configurations.iter().rev().zip(&results);
         let may_map_ports = outcomes.clone().any(|(plugin, result)| result.as_ref().is_err_and(|error| chain::keeps_mappings(plugin, &error.to_string())));
+        let may_map_ports = may_map_ports && !self.unmapped.contains(self.id, name);
         let holds_address = !is_address_free || outcomes.any(|(plugin, result)| result.is_err() && plugin.contains_key("ipam"));
         let errors: Vec<Error> = results.into_iter().filter_map(Result::err).collect();
         if !errors.is_empty() {
@@ -262,6 +307,7 @@ impl Attachment<'_> {
             mounts::detach(&namespace).map_err(|error| with(what())(error))?;
         }
         self.remove_record();
+        self.unmapped.forget(self.id);
         match std::fs::remove_dir_all(&self.directory) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 Err(with(format!("Failed to remove the container directory '{}'", self.directory.display()))(error))
