@@ -72,6 +72,9 @@ impl Agent {
 
     /// The executor may come back; if it does not, its container ends.
     pub(super) fn stream_closed(&mut self, stream: RequestId) {
+        // The shell keeps its end until it is told to close it.
+        self.effects.push(Effect::StreamClose { stream });
+
         if self.provider_stream_closed(stream) {
             return;
         }
