@@ -8,6 +8,8 @@ mod adoption;
 mod apply_operation;
 pub(crate) mod authenticate;
 mod authorize_launch;
+mod busy_volumes;
+mod cancel_launch;
 mod checkpoint_resources;
 mod continuation;
 pub(crate) mod deliver;
@@ -87,7 +89,6 @@ use crate::timers::{Timer, TimerId, Timers};
 use crate::turns::Turns;
 pub(crate) use continuation::Continuation;
 pub(crate) use resource_provider::AfterPublishing;
-use deliver::Delivery;
 pub(crate) use deliver::DeliveryId;
 use operation_status::KeptOperation;
 use status_update::{StatusQuery, UpdateSource};
@@ -179,7 +180,9 @@ pub struct Agent {
     storing_resources: Option<Ticket>,
     held_resources: Option<held_resources::HeldResources>,
     holders: holders::Holders,
-    held_launches: held_launches::HeldLaunches,
+    /// The containers that lost a task, a pending launch or a holding during the current event,
+    /// or whose launch advanced. Empty between events.
+    changed_containers: std::collections::BTreeSet<ContainerId>,
 
     drain_config: Option<Arc<mesos::DrainConfig>>,
     /// Ended tasks that a drain does not wait for, because the master may not list them.
@@ -210,13 +213,8 @@ pub struct Agent {
     next_ticket: u64,
     pub(crate) continuations: BTreeMap<Ticket, Continuation>,
     hooked: BTreeMap<Ticket, hooks::Hooked>,
-    pub(crate) deliveries: BTreeMap<DeliveryId, Delivery>,
     /// Of launches that download nothing, and of the others.
     pub(crate) turns: [Turns; 2],
-    /// Containers that wait for their turn, and whether the master counts on a new executor.
-    waiting_launches: BTreeMap<ContainerId, Option<bool>>,
-    /// Containers that wait for their turn or their checkpoints.
-    prepared_launches: BTreeMap<ContainerId, Box<crate::effect::Launch>>,
     pub(crate) status_queries: BTreeMap<(FrameworkId, TaskId), VecDeque<StatusQuery>>,
 
     launches: crate::launches::Launches,
@@ -264,7 +262,7 @@ impl Agent {
             storing_resources: None,
             held_resources: None,
             holders: Default::default(),
-            held_launches: Default::default(),
+            changed_containers: Default::default(),
             drain_config: None,
             possibly_forgotten: Default::default(),
             drain_start: None,
@@ -286,10 +284,7 @@ impl Agent {
             next_ticket: 0,
             continuations: BTreeMap::new(),
             hooked: BTreeMap::new(),
-            deliveries: BTreeMap::new(),
             turns: Default::default(),
-            waiting_launches: BTreeMap::new(),
-            prepared_launches: BTreeMap::new(),
             status_queries: BTreeMap::new(),
             launches: Default::default(),
             metrics: Metrics::default(),
@@ -312,12 +307,25 @@ impl Agent {
         }
         self.now = self.now.max(now);
         self.dispatch(event);
-        self.resume_held_launches();
         self.end_reregistration_if_complete();
+        self.review_changed_containers();
         self.cover_revocable_use();
         self.grant_turns();
         self.update_drain_status();
         std::mem::take(&mut self.effects)
+    }
+
+    /// Runs after the event's handler, when the agent's state is consistent.
+    fn review_changed_containers(&mut self) {
+        while !self.changed_containers.is_empty() {
+            let changed = std::mem::take(&mut self.changed_containers);
+            self.resume_held_launches(&changed);
+
+            for container in &changed {
+                self.cancel_launch_if_unwanted(container);
+                self.destroy_if_idle_on_busy_volume(container);
+            }
+        }
     }
 
     /// The next time at which [`Event::Timeout`] is due.
@@ -370,6 +378,12 @@ impl Agent {
             Event::StreamClosed { stream } => self.stream_closed(stream),
             Event::Stored { ticket, result } => self.stored(ticket, result),
             Event::ContainerQueued { container, queued } => self.container_queued(&container, queued),
+            Event::ContainerDownloads { container, download } => {
+                self.container_downloads(&container, download);
+            }
+            Event::VolumeBusy { container, volume, busy } => {
+                self.volume_busy(&container, *volume, busy);
+            }
             Event::ContainerLaunched { container, result } => self.executor_launched(&container, result),
             Event::ResourcesUpdated { ticket, result } => self.resources_updated(ticket, result),
             Event::LimitExceeded { ticket, limitation } => self.limit_exceeded(ticket, *limitation),
@@ -441,10 +455,10 @@ impl Agent {
                 }
                 Timer::EarlierRun { framework, container } => self.earlier_run_timed_out(&framework, container),
                 Timer::TerminalUpdate(ticket) => self.terminal_update_timed_out(ticket),
-                Timer::HeldLaunch(ticket) => self.held_launch_timed_out(ticket),
+                Timer::HeldLaunch(id, ticket) => self.held_launch_timed_out(&id, ticket),
                 Timer::HeldDeletion => self.held_deletion_timed_out(),
                 Timer::LaunchTurn(container) => self.end_turn(&container),
-                Timer::Deliver(id) => self.delivery_progressed(id),
+                Timer::Deliver(id) => self.delivery_progressed(&id),
                 Timer::ExecutorShutdown { framework, executor, container } => {
                     self.executor_shutdown_timed_out(&framework, &executor, &container);
                 }
@@ -536,6 +550,11 @@ impl Agent {
     fn executor_of_container(&self, container: &ContainerId) -> Option<Arc<Executor>> {
         let (framework, executor) = self.homes.of_container(container)?;
         self.executor(framework, executor)
+    }
+
+    fn executor_of_container_mut(&mut self, container: &ContainerId) -> Option<&mut Executor> {
+        let (framework, executor) = self.homes.of_container(container)?.clone();
+        self.executor_mut(&framework, &executor)
     }
 
     /// After resources or operations changed.

@@ -267,6 +267,8 @@ pub enum Effect {
         resources: Vec<mesos::Resource>,
         /// Limits above the requests.
         limits: BTreeMap<String, mesos::value::Scalar>,
+        /// The exclusive volumes of ended tasks that it may still have, also from before a restart.
+        ended_volumes: Vec<mesos::Resource>,
     },
     /// Asks for a container's status; answered by `ContainerStatus`.
     QueryContainerStatus {

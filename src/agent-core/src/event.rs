@@ -140,6 +140,23 @@ pub enum Event {
         /// Why not.
         result: Result<(), String>,
     },
+    /// A launch has begun or ended a step that downloads.
+    ContainerDownloads {
+        /// Of the `Launch`.
+        container: ContainerId,
+        /// `None` at the step's end.
+        download: Option<crate::state::Download>,
+    },
+    /// A container's processes use the exclusive volume of an ended task, or have stopped using it.
+    /// The first report precedes the answer to the update that should have taken the volume.
+    VolumeBusy {
+        /// Of the executor.
+        container: ContainerId,
+        /// One of the update's `ended_volumes`.
+        volume: Box<mesos::Resource>,
+        /// Whether it is in use now.
+        busy: bool,
+    },
     /// An `UpdateResources` ended.
     ResourcesUpdated {
         /// Of the update.

@@ -26,6 +26,18 @@ pub(crate) fn volumes(resources: &Resources) -> BTreeSet<Volume> {
     volumes.collect()
 }
 
+pub(crate) fn exclusive_volumes(resources: &Resources) -> Resources {
+    resources.persistent_volumes().non_shared()
+}
+
+/// Where the persistent volumes appear in a sandbox.
+pub(crate) fn mount_points(resources: &Resources) -> BTreeSet<String> {
+    let volumes = resources.persistent_volumes().to_proto().into_iter();
+    volumes
+        .filter_map(|volume| Some(volume.disk?.volume?.container_path))
+        .collect()
+}
+
 pub(crate) fn gpus(resources: &Resources) -> usize {
     resources.gpus().map_or(0, |count| count.value() as usize)
 }
@@ -63,6 +75,8 @@ impl Holdings {
 #[derive(Debug)]
 pub(crate) struct Needs {
     pub exclusive: Holdings,
+    /// In its executor's sandbox.
+    pub mount_points: BTreeSet<String>,
     /// A stale mapping also diverts the traffic of a task on the host's network.
     port_ranges: Vec<mesos::value::Range>,
 }
@@ -82,7 +96,7 @@ impl Needs {
         let mut total = Resources::new();
         let mut ports = BTreeSet::new();
         for (resources, container) in tasks.chain(executor) {
-            total += Resources::from_proto(resources).non_shared();
+            total += Resources::from_proto(resources);
             ports.extend(mapped_ports(container));
         }
         // Not a port.
@@ -90,8 +104,9 @@ impl Needs {
         Self {
             exclusive: Holdings {
                 ports,
-                ..Holdings::new(&total, None)
+                ..Holdings::new(&total.non_shared(), None)
             },
+            mount_points: mount_points(&total),
             port_ranges: total
                 .ports()
                 .map(|ranges| ranges.to_proto().range)
@@ -100,7 +115,7 @@ impl Needs {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.exclusive.is_empty() && self.port_ranges.is_empty()
+        self.exclusive.is_empty() && self.port_ranges.is_empty() && self.mount_points.is_empty()
     }
 
     /// Names a volume or a port that is both needed and held. GPUs are interchangeable, so only their sum matters.

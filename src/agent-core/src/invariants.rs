@@ -92,6 +92,10 @@ fn check_executor(framework: &Framework, executor: &Executor) -> Result<(), Stri
             return Err("a queued group has no queued task".to_owned());
         }
     }
+    let is_live = matches!(executor.state, ExecutorState::Registering | ExecutorState::Running);
+    if !is_live && !executor.launch.has_container() {
+        return Err("ending, but its container is still to be launched".to_owned());
+    }
     match (executor.state, &executor.connection) {
         (ExecutorState::Running, Connection::Unknown) => Err("running, but not connected".to_owned()),
         _ => Ok(()),
@@ -101,7 +105,6 @@ fn check_executor(framework: &Framework, executor: &Executor) -> Result<(), Stri
 fn check_continuations(agent: &Agent) -> Result<(), String> {
     for continuation in agent.continuations.values() {
         match continuation {
-            Continuation::Deliver(id) if !agent.deliveries.contains_key(id) => {}
             Continuation::ContainerStatus { framework, task } => {
                 if !agent.status_queries.contains_key(&(framework.clone(), task.clone())) {
                     return Err(format!("nobody waits for the status asked for task {task}"));
@@ -114,7 +117,7 @@ fn check_continuations(agent: &Agent) -> Result<(), String> {
             | Continuation::ProviderAdmitted { .. }
             | Continuation::ProviderRemoved { .. }
             | Continuation::TasksStored { .. }
-            | Continuation::ExecutorStored { .. }
+            | Continuation::ExecutorStored(_)
             | Continuation::Deliver(_)
             | Continuation::ContainerUpdate { .. }
             | Continuation::TerminalUpdate { .. }

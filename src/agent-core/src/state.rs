@@ -4,10 +4,12 @@
 
 pub mod executor;
 pub mod framework;
+mod launch;
 pub(crate) mod resource_provider;
 
 pub use executor::{Connection, Executor, ExecutorState, PendingStatus};
-pub use framework::{Awaited, Framework, FrameworkState, PendingLaunch};
+pub use framework::{Awaited, Framework, FrameworkState, Hold, PendingLaunch};
+pub use launch::{Download, LaunchRequest, LaunchState};
 
 /// Where the agent is in its life.
 ///

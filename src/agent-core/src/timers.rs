@@ -28,7 +28,7 @@ pub(crate) enum Timer {
     /// A terminal status has waited long enough for the resource update with this ticket.
     TerminalUpdate(crate::ids::Ticket),
     /// A launch has waited long enough for an ended container's resources.
-    HeldLaunch(crate::ids::Ticket),
+    HeldLaunch(FrameworkId, crate::ids::Ticket),
     /// The same for the deletion of a volume.
     HeldDeletion,
     /// A launch has had its turn.
@@ -110,10 +110,6 @@ impl Timers {
         if let Some((TimerId(at, _), (timer, countdown))) = id.and_then(|id| self.waiting.remove_entry(&id)) {
             self.paused.insert(queued.clone(), (at.since(now), timer, countdown));
         }
-    }
-
-    pub(crate) fn is_registration_paused(&self, container: &ContainerId) -> bool {
-        self.paused.contains_key(container)
     }
 
     pub(crate) fn resume_registration(&mut self, now: Time, container: &ContainerId) {

@@ -512,6 +512,7 @@ fn a_status_passes_a_hung_update_whose_volume_stays_held() {
     create(&mut world, volume("a", "r"));
     world.master_says(run_on_volume("F", "a"));
     world.hold_updates = true;
+    world.hold_destroys = true;
     let framework_id = mesos::FrameworkId { value: "F".to_owned() };
     world.master_says(m::KillTaskMessage { framework_id, task_id: mesos::TaskId { value: "a".to_owned() }, kill_policy: None });
     assert_eq!(last_task_status(&world), None);
@@ -539,4 +540,33 @@ fn a_launch_does_not_get_the_old_data_of_a_volume_whose_destroy_was_dropped_for_
     world.advance(Duration::from_secs(60));
     assert!(world.containers.is_empty());
     assert!(last_task_status(&world).unwrap().message().contains("'b' was dropped: Persistent volume 'a' is still held"));
+}
+
+#[test]
+fn a_container_does_not_get_the_volume_of_a_task_that_was_killed_before_its_launch() {
+    let mut world = World::registered(world::config());
+    create(&mut world, volume("a", "r"));
+    create(&mut world, volume("b", "r"));
+
+    world.hold_stores = true;
+    for id in ["a", "b"] {
+        let mut launch = run_on_volume("F", id);
+        launch.task.executor = Some(mesos::ExecutorInfo {
+            executor_id: mesos::ExecutorId { value: "both".to_owned() },
+            command: launch.task.command.take(),
+            ..Default::default()
+        });
+        world.master_says(launch);
+    }
+
+    let framework_id = mesos::FrameworkId { value: "F".to_owned() };
+    let task_id = mesos::TaskId { value: "a".to_owned() };
+    world.master_says(m::KillTaskMessage { framework_id, task_id, kill_policy: None });
+    world.release_stores();
+
+    let resources = world.effects.iter().find_map(|effect| match effect {
+        Effect::Launch(launch) => Some(launch.config.resources.clone()),
+        _ => None,
+    });
+    assert_eq!(resources, Some(Vec::new()));
 }

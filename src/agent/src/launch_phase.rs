@@ -1,12 +1,14 @@
 //! What the launch of a task is waiting for at this moment.
 //!
-//! The core knows whether a task is pending, queued for its executor or sent. The containerizer knows how far the container is.
+//! The core's state gives the phase. The containerizer adds the step of a starting container.
 
 use std::collections::BTreeMap;
 
 use agent_core::ids::TaskId;
-use agent_core::state::{Awaited, Executor, ExecutorState, Framework, PendingLaunch};
-use containerizer::{ContainerId, Containerizer, Stage};
+use agent_core::state::{
+    Awaited, Download, Executor, ExecutorState, Framework, LaunchState, PendingLaunch,
+};
+use containerizer::{ContainerId, Containerizer, Phase, Stage};
 use proto::mesos::{Task, TaskState};
 
 /// In the order of a launch.
@@ -75,8 +77,10 @@ pub fn phases(containerizer: &Containerizer, framework: &Framework) -> Vec<(Task
     }
     for executor in framework.executors.values() {
         for task in &executor.queued_tasks {
-            let stage = containerizer.launch_stage(executor.container.as_str());
-            all.push((TaskId::from(&task.task_id), of_queued(executor, stage)));
+            all.push((
+                TaskId::from(&task.task_id),
+                of_queued(containerizer, executor),
+            ));
         }
         for (id, task) in executor
             .launched_tasks
@@ -123,14 +127,31 @@ fn of_pending(launch: &PendingLaunch) -> LaunchPhase {
     }
 }
 
-fn of_queued(executor: &Executor, stage: Option<Stage>) -> LaunchPhase {
-    match (executor.state, stage) {
-        (ExecutorState::Terminating | ExecutorState::Terminated, _) => LaunchPhase::Ending,
-        (ExecutorState::Running, _) => LaunchPhase::Delivering,
-        (ExecutorState::Registering, _) if executor.recovered => LaunchPhase::Reregistering,
-        (ExecutorState::Registering, None) => LaunchPhase::Queued,
-        (ExecutorState::Registering, Some(Stage::Running)) => LaunchPhase::Registering,
-        (ExecutorState::Registering, Some(stage)) => LaunchPhase::Container(stage),
+/// Translates the containerizer's report for the core.
+pub fn download_in(phase: Phase) -> Option<Download> {
+    match phase {
+        Phase::Pull => Some(Download::Image),
+        Phase::Fetch => Some(Download::Files),
+        Phase::Queue | Phase::Start => None,
+    }
+}
+
+fn of_queued(containerizer: &Containerizer, executor: &Executor) -> LaunchPhase {
+    match executor.state {
+        ExecutorState::Terminating | ExecutorState::Terminated => return LaunchPhase::Ending,
+        ExecutorState::Running => return LaunchPhase::Delivering,
+        ExecutorState::Registering => {}
+    }
+
+    let stage = containerizer.launch_stage(executor.container.as_str());
+    match (&executor.launch, stage) {
+        (LaunchState::Queued(_) | LaunchState::Preparing(_), _) => LaunchPhase::Queued,
+        (LaunchState::Over, _) if executor.recovered => LaunchPhase::Reregistering,
+        (_, Some(Stage::Running)) => LaunchPhase::Registering,
+        (LaunchState::Starting { .. }, _) => {
+            stage.map_or(LaunchPhase::Queued, LaunchPhase::Container)
+        }
+        (LaunchState::Over, _) => LaunchPhase::Ending,
     }
 }
 

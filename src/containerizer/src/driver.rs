@@ -2,6 +2,7 @@
 //!
 //! One lock protects the core and the data of its containers. Nothing blocks under it: every step is a task of its own.
 
+mod busy_volumes;
 mod effects;
 mod lingering;
 mod tasks;
@@ -47,6 +48,10 @@ pub(crate) struct Entry {
     lingers: bool,
     /// For the next update.
     wanted: Option<Arc<Allocation>>,
+    /// The volumes that the next update checks for writers.
+    ended_volumes: Vec<Resource>,
+    /// The volumes that are watched because they had one.
+    busy_volumes: Vec<Resource>,
     /// The jobs of the steps that have not returned.
     pub jobs: BTreeMap<Step, Job>,
     /// Until the launch is answered.
@@ -78,6 +83,8 @@ impl Entry {
             acquired: Acquired::default(),
             lingers: false,
             wanted: None,
+            ended_volumes: Vec::new(),
+            busy_volumes: Vec::new(),
             jobs: BTreeMap::new(),
             launching: None,
             refusal: release::Refusal::default(),

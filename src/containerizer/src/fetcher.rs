@@ -6,6 +6,7 @@ mod cache;
 mod cause;
 mod size;
 mod steps;
+pub(crate) mod survivors;
 mod uri;
 
 use std::collections::{BTreeMap, HashMap};

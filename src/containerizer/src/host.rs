@@ -6,6 +6,7 @@ pub mod gpu;
 pub(crate) mod helper;
 pub mod launcher;
 pub(crate) mod machine;
+pub(crate) mod open_files;
 pub mod process;
 pub mod program;
 pub mod spawn;

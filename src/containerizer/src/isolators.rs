@@ -14,6 +14,7 @@ pub mod docker_runtime;
 pub mod docker_volume;
 mod driver_volumes;
 pub mod dvdi;
+pub(crate) mod ended_volume;
 pub mod environment_secret;
 pub mod filesystem_linux;
 pub mod filesystem_posix;

@@ -60,6 +60,8 @@ impl Containerizer {
 fn recover_mesos(this: &Containerizer, executors: Vec<Recoverable>) -> Result<(), String> {
     let driver = &this.driver;
     let steps = &driver.steps;
+    crate::fetcher::survivors::kill(&steps.config.work_dir);
+
     let Survey {
         findings,
         foreign,

@@ -140,7 +140,7 @@ struct Exited {
 async fn notice(notices: &mut UnboundedReceiver<Notice>) -> Notice {
     loop {
         match tokio::time::timeout(Duration::from_secs(20), notices.recv()).await.expect("nothing happened").unwrap() {
-            Notice::Lingers { .. } | Notice::CleanedUp { .. } => {}
+            Notice::Lingers { .. } | Notice::CleanedUp { .. } | Notice::Downloads { .. } => {}
             notice => return notice,
         }
     }

@@ -22,7 +22,7 @@ pub(crate) enum Continuation {
     /// The agent's id; only then the agent speaks of it.
     AgentInfoStored,
     /// An executor's sandbox, and all that must be durable before it is launched.
-    ExecutorStored { framework: FrameworkId, executor: ExecutorId, container: ContainerId, launch_executor: Option<bool> },
+    ExecutorStored(ContainerId),
     /// More tasks for an executor that has not registered.
     TasksStored { container: ContainerId, tasks: Vec<TaskId> },
     /// A resource provider's id; only then it is subscribed.
@@ -48,18 +48,15 @@ impl Agent {
         let Some(continuation) = self.continuations.remove(&ticket) else { return };
         // Only the writes of launches fail. All others are held until they are done (`Write::belongs_to_launch`).
         match continuation {
-            Continuation::ExecutorStored { framework, executor, container, launch_executor } => match result {
-                Ok(()) => self.launch_executor(&framework, &executor, &container),
-                Err(error) => self.sandbox_failed(&framework, &executor, &container, launch_executor, &error),
-            },
+            Continuation::ExecutorStored(container) => self.executor_stored(&container, result),
             Continuation::TasksStored { container, tasks } => {
                 if let Err(error) = result {
                     self.tasks_not_stored(&container, &tasks, &error);
                 }
             }
             Continuation::Deliver(delivery) => match result {
-                Ok(()) => self.delivery_progressed(delivery),
-                Err(error) => self.delivery_not_stored(delivery, &error),
+                Ok(()) => self.delivery_progressed(&delivery),
+                Err(error) => self.delivery_not_stored(&delivery, &error),
             },
             Continuation::UpdateStored { update, uuid, source } => {
                 self.framework_stored(&FrameworkId::from(&update.framework_id));
@@ -94,8 +91,8 @@ impl Agent {
         let Some(continuation) = self.continuations.remove(&ticket) else { return };
         match continuation {
             Continuation::Deliver(delivery) => match result {
-                Ok(()) => self.delivery_progressed(delivery),
-                Err(error) => self.delivery_failed(delivery, &error),
+                Ok(()) => self.delivery_progressed(&delivery),
+                Err(error) => self.delivery_failed(&delivery, &error),
             },
             Continuation::ContainerUpdate { framework, executor, container } => {
                 if let Err(error) = result {
@@ -117,7 +114,7 @@ impl Agent {
             | Continuation::ProviderAdmitted { .. }
             | Continuation::ProviderRemoved { .. }
             | Continuation::TasksStored { .. }
-            | Continuation::ExecutorStored { .. }
+            | Continuation::ExecutorStored(_)
             | Continuation::ContainerStatus { .. }
             | Continuation::UpdateStored { .. }
             | Continuation::AcknowledgementStored { .. } => {}

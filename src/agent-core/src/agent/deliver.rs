@@ -15,24 +15,16 @@ use super::{AfterPublishing, Agent, Continuation};
 use crate::effect::{Effect, Write};
 use crate::event::Termination;
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, TaskId, Ticket};
+use crate::state::executor::Delivery;
 use crate::state::{Executor, ExecutorState, FrameworkState};
 use crate::task::create_task;
 use crate::timers::Timer;
 
 /// Names a delivery.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct DeliveryId(u64);
-
-/// Tasks that wait to be sent.
-#[derive(Debug)]
-pub(crate) struct Delivery {
-    pub framework: FrameworkId,
-    pub executor: ExecutorId,
-    pub container: ContainerId,
-    tasks: Vec<TaskId>,
-    groups: Vec<Arc<mesos::TaskGroupInfo>>,
-    /// Answers that have not come.
-    awaited: usize,
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct DeliveryId {
+    container: ContainerId,
+    number: u64,
 }
 
 impl Agent {
@@ -45,21 +37,20 @@ impl Agent {
         writes: Vec<Write>,
     ) {
         self.next_ticket += 1;
-        let id = DeliveryId(self.next_ticket);
+        let id = DeliveryId { container: executor.container.clone(), number: self.next_ticket };
         let delivery = Delivery {
-            framework: executor.framework.clone(),
-            executor: executor.id.clone(),
-            container: executor.container.clone(),
             tasks,
             groups,
             awaited: 1 + usize::from(!writes.is_empty()) + usize::from(executor.tasks_from > self.now),
         };
-        self.deliveries.insert(id, delivery);
+        if let Some(executor) = self.executor_of_container_mut(&id.container) {
+            executor.deliveries.insert(id.number, delivery);
+        }
         if executor.tasks_from > self.now {
-            self.timers.set(executor.tasks_from, Timer::Deliver(id));
+            self.timers.set(executor.tasks_from, Timer::Deliver(id.clone()));
         }
         if !writes.is_empty() {
-            self.store(writes, Continuation::Deliver(id));
+            self.store(writes, Continuation::Deliver(id.clone()));
         }
         let Some(executor) = self.executor(&executor.framework, &executor.id) else { return };
         // What its other tasks use is usable already, perhaps by a provider that is away.
@@ -69,26 +60,32 @@ impl Agent {
 
     /// The tasks' resources are usable, or not.
     pub(super) fn delivery_published(&mut self, id: DeliveryId, result: Result<(), String>) {
-        match (result, self.deliveries.get(&id)) {
-            (Ok(()), Some(delivery)) => {
-                let (framework, executor) = (delivery.framework.clone(), delivery.executor.clone());
-                self.update_container(&framework, &executor, Continuation::Deliver(id));
-            }
-            (Err(error), Some(_)) => self.delivery_failed(id, &error),
-            (_, None) => {}
+        if let Err(error) = result {
+            return self.delivery_failed(&id, &error);
+        }
+
+        let Some(executor) = self.executor_of_container(&id.container) else { return };
+        if executor.deliveries.contains_key(&id.number) {
+            self.update_container(&executor.framework, &executor.id, Continuation::Deliver(id));
         }
     }
 
-    pub(super) fn delivery_failed(&mut self, id: DeliveryId, error: &str) {
-        if let Some(d) = self.deliveries.remove(&id) {
-            self.resources_update_failed(&d.framework, &d.executor, &d.container, error);
+    fn take_delivery(&mut self, id: &DeliveryId) -> Option<Delivery> {
+        self.executor_of_container_mut(&id.container)?.deliveries.remove(&id.number)
+    }
+
+    pub(super) fn delivery_failed(&mut self, id: &DeliveryId, error: &str) {
+        if self.take_delivery(id).is_some()
+            && let Some(executor) = self.executor_of_container(&id.container)
+        {
+            self.resources_update_failed(&executor.framework, &executor.id, &id.container, error);
         }
     }
 
-    pub(super) fn delivery_not_stored(&mut self, id: DeliveryId, error: &str) {
-        let Some(Delivery { container, mut tasks, groups, .. }) = self.deliveries.remove(&id) else { return };
+    pub(super) fn delivery_not_stored(&mut self, id: &DeliveryId, error: &str) {
+        let Some(Delivery { mut tasks, groups, .. }) = self.take_delivery(id) else { return };
         tasks.extend(groups.iter().flat_map(|group| &group.tasks).map(|task| TaskId::from(&task.task_id)));
-        self.tasks_not_stored(&container, &tasks, error);
+        self.tasks_not_stored(&id.container, &tasks, error);
     }
 
     /// Tells the containerizer what an executor and its tasks may use now.
@@ -104,36 +101,39 @@ impl Agent {
         self.next_ticket += 1;
         let ticket = Ticket(self.next_ticket);
         self.holders.update_started(&executor.container, ticket);
+        let resources = executor.allocated_resources();
         self.effects.push(Effect::UpdateResources {
             ticket,
             container: executor.container.clone(),
-            resources: executor.allocated_resources().to_proto(),
+            resources: resources.to_proto(),
             limits,
+            ended_volumes: self.holders.volumes_to_take(&executor.container, &resources),
         });
         ticket
     }
 
-    pub(super) fn delivery_progressed(&mut self, id: DeliveryId) {
-        let Some(delivery) = self.deliveries.get_mut(&id) else { return };
+    pub(super) fn delivery_progressed(&mut self, id: &DeliveryId) {
+        let Some(executor) = self.executor_of_container_mut(&id.container) else { return };
+        let Some(delivery) = executor.deliveries.get_mut(&id.number) else { return };
         delivery.awaited = delivery.awaited.saturating_sub(1);
         if delivery.awaited == 0
-            && let Some(delivery) = self.deliveries.remove(&id)
+            && let Some(delivery) = self.take_delivery(id)
+            && let Some(executor) = self.executor_of_container(&id.container)
         {
-            self.deliver(&delivery);
+            self.deliver(&executor, &delivery);
         }
     }
 
-    fn deliver(&mut self, delivery: &Delivery) {
-        let Some(framework) = self.framework(&delivery.framework) else { return };
+    fn deliver(&mut self, executor: &Executor, delivery: &Delivery) {
+        let Some(framework) = self.framework(&executor.framework) else { return };
         if framework.state == FrameworkState::Terminating {
             self.warn(format!(
                 "Ignoring sending queued tasks to executor '{}' because the framework is terminating",
-                delivery.executor
+                executor.id
             ));
             return;
         }
-        let Some(executor) = framework.executors.get(&delivery.executor) else { return };
-        if executor.container != delivery.container || executor.state != ExecutorState::Running {
+        if executor.state != ExecutorState::Running {
             warning!(
                 self,
                 [executor],
@@ -147,7 +147,7 @@ impl Agent {
                 warning!(self, [task], "Ignoring sending queued task '{task}' because the task has been killed");
                 continue;
             };
-            self.launch_queued(&delivery.framework, &delivery.executor, std::slice::from_ref(task));
+            self.launch_queued(&executor.framework, &executor.id, std::slice::from_ref(task));
             info!(self, [task, executor], "Sending queued task '{task}' to executor {executor}");
             let message = RunTaskMessage {
                 framework: (*framework.info).clone(),
@@ -164,7 +164,7 @@ impl Agent {
                 continue;
             }
             info!(self, [executor], "Sending queued task group to executor {executor}");
-            self.launch_queued(&delivery.framework, &delivery.executor, &tasks);
+            self.launch_queued(&executor.framework, &executor.id, &tasks);
             self.send_to_executor(executor, ToExecutor::LaunchGroup(group.clone()));
         }
     }

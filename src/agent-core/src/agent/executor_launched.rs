@@ -10,12 +10,21 @@ use super::Agent;
 use crate::effect::Effect;
 use crate::event::Termination;
 use crate::ids::ContainerId;
-use crate::state::{ExecutorState, FrameworkState};
+use crate::state::{Executor, ExecutorState, FrameworkState, LaunchState};
+
+/// The end of a launch that has lost all its tasks is no error.
+fn was_cancelled(executor: &Executor) -> bool {
+    executor.state == ExecutorState::Terminating && !executor.has_live_tasks()
+}
 
 impl Agent {
     pub(super) fn executor_launched(&mut self, container: &ContainerId, result: Result<(), String>) {
         let executor = self.executor_of_container(container);
         if let Err(error) = result {
+            if executor.as_deref().is_some_and(was_cancelled) {
+                return self.container_exited(container, Some(Termination::default()));
+            }
+
             let owner = executor.as_ref().map(|executor| format!(" for executor '{}' of framework {}", executor.id, executor.framework));
             error!(self, [container, executor], "Container '{container}'{} failed to start: {error}", owner.unwrap_or_default());
             self.metrics.container_launch_errors += 1;
@@ -35,6 +44,11 @@ impl Agent {
             self.executor_terminated(&executor.framework, &executor.id, Some(&Termination::default()));
             return;
         }
+
+        if let Some(executor) = self.executor_of_container_mut(container) {
+            executor.launch = LaunchState::Over;
+        }
+
         let framework = executor.as_ref().and_then(|executor| self.framework(&executor.framework));
         let unwanted = match (&framework, &executor) {
             (None, _) | (_, None) => Some("it is unknown"),

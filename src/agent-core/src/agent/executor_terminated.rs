@@ -42,10 +42,8 @@ impl Agent {
             }
         }
         self.metrics.executors_terminated += 1;
-        self.prepared_launches.remove(&executor.container);
-        self.waiting_launches.remove(&executor.container);
+        self.close_launch(&executor.container);
         self.abandoned.container_exited(&executor.container);
-        self.end_turn(&executor.container);
         if let Some(executor) = self.executor_mut(framework_id, id) {
             executor.state = ExecutorState::Terminated;
         }

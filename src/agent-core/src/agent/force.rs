@@ -84,22 +84,7 @@ impl Agent {
             )),
             ..Termination::default()
         };
-        if let Some(executor) = self.executor_mut(&executor.framework, &executor.id) {
-            executor.state = ExecutorState::Terminating;
-            // An earlier cause stands.
-            executor
-                .pending_termination
-                .get_or_insert_with(|| Arc::new(termination));
-        }
-        if self.waiting_launches.contains_key(&executor.container) {
-            self.executor_terminated(
-                &executor.framework,
-                &executor.id,
-                Some(&Termination::default()),
-            );
-        } else {
-            self.destroy_executor_container(&executor.container);
-        }
+        self.destroy_executor(&executor.container, Some(termination));
     }
 
     /// Records that a task's executor is making progress. One that sees its tasks die while its container is destroyed

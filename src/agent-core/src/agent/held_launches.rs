@@ -12,46 +12,20 @@ use super::holders::{Obstacle, RELEASE_TIMEOUT};
 use super::run_task::describe;
 use crate::holdings::{self, Needs, Volume};
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, Ticket};
-use crate::state::{Awaited, FrameworkState, PendingLaunch};
+use crate::state::{Awaited, FrameworkState, Hold, PendingLaunch};
 use crate::timers::Timer;
 
-#[derive(Debug)]
-struct Wait {
-    framework: FrameworkId,
-    /// See [`Obstacle::holder`].
-    holder: Option<ContainerId>,
-}
-
-#[derive(Debug, Default)]
-pub(super) struct HeldLaunches {
-    /// A launch that was killed stays until its timeout.
-    waiting: BTreeMap<Ticket, Wait>,
-    /// These are examined after the current event, when the agent's state is consistent. Oldest first.
-    to_review: BTreeSet<Ticket>,
-}
-
-impl HeldLaunches {
-    /// The container has released something.
-    pub fn review(&mut self, container: &ContainerId) {
-        for (ticket, wait) in &self.waiting {
-            if wait
-                .holder
-                .as_ref()
-                .is_none_or(|holder| holder == container)
-            {
-                self.to_review.insert(*ticket);
-            }
-        }
-    }
-
-    pub fn review_all(&mut self) {
-        self.to_review.extend(self.waiting.keys());
+/// A launch is held only when it waits for nothing else.
+pub(super) fn hold_of(launch: &PendingLaunch) -> Option<&Hold> {
+    match &launch.awaited[..] {
+        [Awaited::Release(hold)] => Some(hold),
+        _ => None,
     }
 }
 
 /// Whether later launches for the same executor may pass this one.
 pub(super) fn may_be_overtaken(launch: &PendingLaunch) -> bool {
-    launch.launch_executor == Some(false) && matches!(launch.awaited[..], [Awaited::Release(_)])
+    launch.launch_executor == Some(false) && hold_of(launch).is_some()
 }
 
 impl Agent {
@@ -73,16 +47,9 @@ impl Agent {
         }
         self.next_ticket += 1;
         let ticket = Ticket(self.next_ticket);
-        self.held_launches.waiting.insert(
-            ticket,
-            Wait {
-                framework: framework.clone(),
-                holder,
-            },
-        );
-        self.timers
-            .count_down(self.now, RELEASE_TIMEOUT, Timer::HeldLaunch(ticket));
-        Some(Awaited::Release(ticket))
+        let timer = Timer::HeldLaunch(framework.clone(), ticket);
+        self.timers.count_down(self.now, RELEASE_TIMEOUT, timer);
+        Some(Awaited::Release(Hold { ticket, holder }))
     }
 
     fn obstacle_of(&self, id: &FrameworkId, launch: &PendingLaunch) -> Option<Obstacle> {
@@ -105,48 +72,64 @@ impl Agent {
         id: &FrameworkId,
         ticket: Ticket,
     ) -> Option<(Arc<PendingLaunch>, Obstacle)> {
-        let awaited = Awaited::Release(ticket);
         let pending = &self.frameworks.get(id)?.pending;
-        let launch = pending
+        let place = pending
             .iter()
-            .find(|launch| launch.awaited.contains(&awaited))?
-            .clone();
-        if let Some(obstacle) = self.obstacle_of(id, &launch) {
-            return Some((launch, obstacle));
+            .position(|launch| hold_of(launch).is_some_and(|hold| hold.ticket == ticket))?;
+        let obstacle = self.obstacle_of(id, &pending[place]);
+        let launch = &mut self.framework_mut(id)?.pending[place];
+
+        if let Some(obstacle) = obstacle {
+            let holder = obstacle.holder.clone();
+            Arc::make_mut(launch).awaited = vec![Awaited::Release(Hold { ticket, holder })];
+            return Some((Arc::clone(launch), obstacle));
         }
-        self.timers.cancel_countdown(&Timer::HeldLaunch(ticket));
-        self.no_longer_awaited(id, &awaited);
+
+        Arc::make_mut(launch).awaited.clear();
+        self.timers
+            .cancel_countdown(&Timer::HeldLaunch(id.clone(), ticket));
+        self.launch_ready(id);
         None
     }
 
-    pub(super) fn resume_held_launches(&mut self) {
-        while let Some(ticket) = self.held_launches.to_review.pop_first() {
-            let Some(mut wait) = self.held_launches.waiting.remove(&ticket) else {
-                continue;
-            };
-            if let Some((_, obstacle)) = self.try_to_resume(&wait.framework, ticket) {
-                wait.holder = obstacle.holder;
-                self.held_launches.waiting.insert(ticket, wait);
+    /// Examines the launches that wait for one of these containers, oldest first.
+    pub(super) fn resume_held_launches(&mut self, changed: &BTreeSet<ContainerId>) {
+        let mut affected = BTreeMap::new();
+        for (id, framework) in &self.frameworks {
+            for hold in framework.pending.iter().filter_map(|one| hold_of(one)) {
+                if hold.holder.as_ref().is_none_or(|one| changed.contains(one)) {
+                    affected.insert(hold.ticket, id.clone());
+                }
             }
+        }
+
+        for (ticket, id) in affected {
+            self.try_to_resume(&id, ticket);
         }
     }
 
-    pub(super) fn held_launch_timed_out(&mut self, ticket: Ticket) {
-        let Some(Wait { framework: id, .. }) = self.held_launches.waiting.remove(&ticket) else {
+    pub(super) fn resume_held_launches_of(&mut self, id: &FrameworkId) {
+        let Some(framework) = self.framework(id) else {
             return;
         };
-        let Some((launch, obstacle)) = self.try_to_resume(&id, ticket) else {
+        for hold in framework.pending.iter().filter_map(|one| hold_of(one)) {
+            self.try_to_resume(id, hold.ticket);
+        }
+    }
+
+    pub(super) fn held_launch_timed_out(&mut self, id: &FrameworkId, ticket: Ticket) {
+        let Some((launch, obstacle)) = self.try_to_resume(id, ticket) else {
             return;
         };
         self.drop_held_launch(
-            &id,
+            id,
             &launch,
             &format!(
                 "{}. The launch has waited for {RELEASE_TIMEOUT}",
                 obstacle.message
             ),
         );
-        self.launch_ready(&id);
+        self.launch_ready(id);
     }
 
     /// Only those that wait for one of these writes of resources. `dropped` has the volumes of dropped operations, with the cause.

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use proto::mesos::Resource;
 use resources::Resources;
 use stout::Duration;
 
@@ -14,7 +15,7 @@ use super::force::is_built_in;
 use crate::event::Remains;
 use crate::holdings::{self, Holdings, Needs, Volume};
 use crate::ids::{ContainerId, Ticket};
-use crate::state::{Executor, ExecutorState};
+use crate::state::{Download, Executor, ExecutorState};
 
 /// How long a launch or a DESTROY waits for a holder.
 pub(super) const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -24,6 +25,10 @@ pub(super) const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
 enum Release {
     /// The update with this ticket, or else the next one.
     Update(Option<Ticket>),
+    /// The end of the launch's download, which may have opened a file before the update.
+    Download,
+    /// See [`super::busy_volumes`].
+    Unused,
     Exit,
     /// With the isolator that it waits for.
     Cleanup(Option<String>),
@@ -33,7 +38,31 @@ enum Release {
 struct Holder {
     container: ContainerId,
     holdings: Holdings,
+    /// The exclusive volumes among them, if they are an ended task's.
+    ended_volumes: Resources,
     release: Release,
+}
+
+impl Holder {
+    fn of_task(container: &ContainerId, resources: &Resources, release: Release) -> Self {
+        Self {
+            container: container.clone(),
+            holdings: Holdings::new(resources, None),
+            ended_volumes: holdings::exclusive_volumes(resources),
+            release,
+        }
+    }
+
+    fn awaits(&self, container: &ContainerId, release: &Release) -> bool {
+        self.container == *container && self.release == *release
+    }
+
+    /// A volume that is still mounted would hide another volume with the same path.
+    fn occupied_path(&self, needs: &Needs) -> Option<String> {
+        let mounted = holdings::mount_points(&self.ended_volumes);
+        let path = mounted.intersection(&needs.mount_points).next()?;
+        Some(format!("The volume path '{path}'"))
+    }
 }
 
 impl fmt::Display for Holder {
@@ -41,6 +70,8 @@ impl fmt::Display for Holder {
         write!(f, "container {}, whose ", self.container)?;
         match &self.release {
             Release::Update(_) => f.write_str("resource update has not finished"),
+            Release::Download => f.write_str("download has not finished"),
+            Release::Unused => f.write_str("processes still use it"),
             Release::Exit => f.write_str("shutdown has not finished"),
             Release::Cleanup(None) => f.write_str("cleanup has not finished"),
             Release::Cleanup(Some(isolator)) => {
@@ -71,14 +102,60 @@ impl Holders {
 
     /// The container holds these resources until its next update succeeds.
     pub fn hold_until_update(&mut self, container: &ContainerId, resources: &Resources) {
-        let holdings = Holdings::new(resources, None);
-        if !holdings.is_empty() {
-            self.shrinking.push(Holder {
-                container: container.clone(),
-                holdings,
-                release: Release::Update(None),
-            });
+        let holder = Holder::of_task(container, resources, Release::Update(None));
+        if !holder.holdings.is_empty() {
+            self.shrinking.push(holder);
         }
+    }
+
+    fn of(&self, container: &ContainerId) -> impl Iterator<Item = &Holder> {
+        let all = self.shrinking.iter();
+        all.filter(move |holder| holder.container == *container)
+    }
+
+    /// The exclusive volumes of ended tasks that the container still holds.
+    pub fn ended_volumes(&self, container: &ContainerId) -> Resources {
+        let holders = self.of(container);
+        holders.map(|holder| holder.ended_volumes.clone()).sum()
+    }
+
+    /// Those that the next update takes. After a restart, a live task may have one of them again.
+    pub fn volumes_to_take(&self, container: &ContainerId, allocated: &Resources) -> Vec<Resource> {
+        let mut seen = holdings::volumes(allocated);
+        let mut taken = Vec::new();
+
+        let holders = self.of(container);
+        for holder in holders.filter(|holder| matches!(holder.release, Release::Update(_))) {
+            for volume in holder.ended_volumes.to_proto() {
+                let mut ids =
+                    holdings::volumes(&Resources::from_proto(std::slice::from_ref(&volume)));
+                if ids.pop_first().is_some_and(|id| seen.insert(id)) {
+                    taken.push(volume);
+                }
+            }
+        }
+        taken
+    }
+
+    pub fn set_busy(&mut self, container: &ContainerId, volume: &Resources, busy: bool) {
+        let holder = Holder::of_task(container, volume, Release::Unused);
+        self.shrinking.retain(|other| {
+            !other.awaits(container, &Release::Unused) || other.holdings != holder.holdings
+        });
+
+        if busy {
+            self.shrinking.push(holder);
+        }
+    }
+
+    pub fn has_busy_volume(&self, container: &ContainerId) -> bool {
+        let mut holders = self.of(container);
+        holders.any(|holder| holder.release == Release::Unused)
+    }
+
+    pub fn download_ended(&mut self, container: &ContainerId) {
+        self.shrinking
+            .retain(|holder| !holder.awaits(container, &Release::Download));
     }
 
     /// The earlier agent may have reported tasks as ended without having updated the container.
@@ -126,9 +203,7 @@ fn is_exiting(executor: &Executor) -> bool {
         ExecutorState::Terminated => false,
         ExecutorState::Registering | ExecutorState::Running => {
             // These exit after their last task.
-            is_built_in(executor)
-                && executor.queued_tasks.is_empty()
-                && executor.launched_tasks.is_empty()
+            is_built_in(executor) && !executor.has_live_tasks()
         }
     }
 }
@@ -169,12 +244,24 @@ fn holdings_of(executor: &Executor) -> Holdings {
 }
 
 impl Agent {
+    fn downloads_files(&self, container: &ContainerId) -> bool {
+        let executor = self.executor_of_container(container);
+        executor.is_some_and(|executor| executor.launch.download() == Some(Download::Files))
+    }
+
     pub(super) fn container_lingers(&mut self, container: ContainerId, remains: Remains) {
         let mut holdings = Holdings {
             volumes: holdings::volumes(&Resources::from_proto(&remains.resources)),
             gpus: remains.gpus,
             ports: remains.ports.into_iter().collect(),
         };
+
+        // A download or a process can use a volume that an update has taken away.
+        if self.downloads_files(&container) || self.holders.has_busy_volume(&container) {
+            let ended = self.holders.ended_volumes(&container);
+            holdings.volumes.extend(holdings::volumes(&ended));
+        }
+
         // Of a recovered container, the containerizer knows at most what it was launched with.
         if let Some(executor) = self
             .executor_of_container(&container)
@@ -195,6 +282,7 @@ impl Agent {
             let holder = Holder {
                 container: container.clone(),
                 holdings,
+                ended_volumes: Resources::new(),
                 release: Release::Cleanup(remains.isolator),
             };
             self.holders.lingering.insert(container, holder);
@@ -211,7 +299,7 @@ impl Agent {
             holder.release = Release::Cleanup(Some("network/cni".to_owned()));
             self.holders.lingering.insert(container.clone(), holder);
         }
-        self.holdings_released(container);
+        self.holdings_changed(container);
     }
 
     /// After a failed update, the container holds everything until it exits.
@@ -219,9 +307,18 @@ impl Agent {
         let shrinking = &mut self.holders.shrinking;
         let released =
             shrinking.extract_if(.., |holder| holder.release == Release::Update(Some(ticket)));
-        if let Some(holder) = released.last() {
-            self.holdings_released(&holder.container);
+        let released: Vec<Holder> = released.collect();
+        let Some(Holder { container, .. }) = released.first() else {
+            return;
+        };
+
+        if self.downloads_files(container) {
+            let volumes = released.iter().map(|one| one.ended_volumes.clone()).sum();
+            let holder = Holder::of_task(container, &volumes, Release::Download);
+            self.holders.shrinking.push(holder);
         }
+
+        self.holdings_changed(container);
     }
 
     /// From now on an executor's container holds something only if it lingers.
@@ -229,12 +326,12 @@ impl Agent {
         self.holders
             .shrinking
             .retain(|holder| holder.container != *container);
-        self.holdings_released(container);
+        self.holdings_changed(container);
     }
 
-    fn holdings_released(&mut self, container: &ContainerId) {
+    pub(super) fn holdings_changed(&mut self, container: &ContainerId) {
         self.release_deletions();
-        self.held_launches.review(container);
+        self.changed_containers.insert(container.clone());
     }
 
     /// Says who holds something that a launch needs. It does not wait for the exit of its `own` executor's container.
@@ -253,15 +350,20 @@ impl Agent {
             .map(|executor| Holder {
                 container: executor.container.clone(),
                 holdings: holdings_of(executor),
+                ended_volumes: Resources::new(),
                 release: Release::Exit,
             })
             .collect();
         let holders: Vec<&Holder> = self.holders.iter().chain(&exiting).collect();
         for holder in &holders {
-            if holder.release == Release::Exit && Some(&holder.container) == own {
+            // An executor gets its tasks only after its download.
+            let is_own = Some(&holder.container) == own;
+            if is_own && matches!(holder.release, Release::Exit | Release::Download) {
                 continue;
             }
-            if let Some(held) = needs.conflict(&holder.holdings) {
+
+            let path = is_own.then(|| holder.occupied_path(needs)).flatten();
+            if let Some(held) = needs.conflict(&holder.holdings).or(path) {
                 return Some(Obstacle {
                     message: format!("{held} is still held by {holder}"),
                     holder: Some(holder.container.clone()),

@@ -77,15 +77,6 @@ impl Agent {
                 let (tasks, group) = executor.queued_with(task);
                 let message = if group { GROUP_KILLED } else { KILLED };
                 self.kill_undelivered(&framework, &executor.id, &tasks, message);
-                if let Some(idle) = self.executor(&framework, &executor.id).filter(|e| e.queued_tasks.is_empty()) {
-                    // A command executor gets no other task, and would keep its image's pull going until the registration timeout.
-                    let image = executor.queued(task).and_then(|task| task.container.as_ref()?.mesos.as_ref()?.image.as_ref());
-                    if !self.withdraw_launch(&idle) && idle.generated_for_command_task && image.is_some() {
-                        self.destroy_without_tasks(&idle);
-                    } else {
-                        self.destroy_if_queued_without_tasks(&idle.container);
-                    }
-                }
             }
             ExecutorState::Running if executor.queued(task).is_some() => {
                 let (tasks, _) = executor.queued_with(task);

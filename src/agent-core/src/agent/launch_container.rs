@@ -4,17 +4,17 @@
 use proto::mesos;
 use proto::mesos::TaskState;
 use proto::mesos::task_status::Reason;
-use record::{error, info, warning};
+use record::{error, info};
 use resources::Resources;
 
 use super::launch_turn::LONGEST_TURN;
 use super::{AfterPublishing, Agent, Continuation};
 use crate::effect::{Effect, Launch, Write};
 use crate::event::Termination;
-use crate::ids::{ContainerId, ExecutorId, FrameworkId};
+use crate::ids::ContainerId;
 use crate::limits::{Share, executor_limits};
 use crate::paths;
-use crate::state::{Executor, ExecutorState, Framework, PendingLaunch};
+use crate::state::{Download, Executor, Framework, LaunchState, PendingLaunch};
 use crate::timers::Timer;
 
 pub(super) fn not_launched(message: String) -> Termination {
@@ -23,6 +23,18 @@ pub(super) fn not_launched(message: String) -> Termination {
         reason: Some(Reason::ContainerLaunchFailed as i32),
         message: Some(message),
         ..Termination::default()
+    }
+}
+
+/// The volumes and GPUs of a task that was killed meanwhile may belong to another task by now.
+fn give_up_unwanted(config: &mut mesos::slave::ContainerConfig, executor: &Executor) {
+    let prepared = Resources::from_proto(&config.resources);
+    let unwanted = &prepared - &executor.allocated_resources();
+    let exclusive = unwanted.filter(|one| one.is_persistent_volume() || one.name() == "gpus");
+
+    config.resources = (&prepared - &exclusive).to_proto();
+    if let Some(info) = &mut config.executor_info {
+        info.resources.clone_from(&config.resources);
     }
 }
 
@@ -63,37 +75,30 @@ impl Agent {
         })
     }
 
-    /// All is durable: start the container when its resources are usable.
-    pub(super) fn launch_executor(&mut self, framework: &FrameworkId, id: &ExecutorId, container: &ContainerId) {
-        let Some(launch) = self.prepared_launches.get(container) else { return };
-        let resources = Resources::from_proto(&launch.config.resources);
-        let then = AfterPublishing::Launch { framework: framework.clone(), executor: id.clone(), container: container.clone() };
+    /// If all is durable, the container starts when its resources are usable.
+    pub(super) fn executor_stored(&mut self, container: &ContainerId, result: Result<(), String>) {
+        let Some(executor) = self.executor_of_container(container) else { return };
+        let LaunchState::Preparing(request) = &executor.launch else { return };
+        if let Err(error) = result {
+            return self.sandbox_failed(&executor, request.launch_executor, &error);
+        }
+
+        let resources = Resources::from_proto(&request.launch.config.resources);
         self.timers.set(self.now + LONGEST_TURN, Timer::LaunchTurn(container.clone()));
-        self.publish(container, &resources, then);
+        self.publish(container, &resources, AfterPublishing::Launch(container.clone()));
     }
 
     /// `published`: whether the resources are usable.
     pub(super) fn start_container(
         &mut self,
-        framework: &FrameworkId,
-        id: &ExecutorId,
         container: &ContainerId,
         published: Result<(), String>,
     ) {
-        let Some(launch) = self.prepared_launches.remove(container) else { return };
-        let Some(executor) = self.executor(framework, id).filter(|e| e.container == *container) else {
-            warning!(self, [id], "Ignoring launching executor '{id}' because the executor does not exist");
-            return;
-        };
-        match executor.state {
-            ExecutorState::Registering | ExecutorState::Running => {}
-            ExecutorState::Terminating | ExecutorState::Terminated => {
-                let state = if executor.state == ExecutorState::Terminating { "terminating" } else { "terminated" };
-                warning!(self, [executor], "Ignoring launching executor {executor} because the executor is {state}");
-                self.executor_terminated(framework, id, Some(&not_launched(format!("Executor {state}"))));
-                return;
-            }
-        }
+        let Some(executor) = self.executor_of_container(container) else { return };
+        let LaunchState::Preparing(request) = &executor.launch else { return };
+        let framework = &executor.framework;
+        let id = &executor.id;
+
         if let Err(error) = published {
             // Upstream makes the executor's token after this, and blames it for all that went wrong before.
             let error = format!("Secret generation failed: {error}");
@@ -102,7 +107,13 @@ impl Agent {
             return;
         }
         info!(self, [container, id, framework], "Launching container {container} for executor '{id}' of framework {framework}");
+        let mut launch = request.launch.clone();
+        give_up_unwanted(&mut launch.config, &executor);
         self.effects.push(Effect::Launch(launch));
+        if let Some(executor) = self.executor_mut(framework, id) {
+            executor.launch = LaunchState::Starting { queued: false, download: None };
+        }
+
         let timer = Timer::ExecutorRegistration {
             framework: framework.clone(),
             executor: id.clone(),
@@ -111,20 +122,40 @@ impl Agent {
         self.timers.count_down(self.now, self.config.executor_registration_timeout, timer);
     }
 
+    /// Time in the containerizer's queues does not count against the registration timeout.
+    pub(super) fn container_queued(&mut self, container: &ContainerId, is_queued: bool) {
+        let Some(executor) = self.executor_of_container_mut(container) else { return };
+        let LaunchState::Starting { queued, .. } = &mut executor.launch else { return };
+        *queued = is_queued;
+        self.changed_containers.insert(container.clone());
+
+        if is_queued {
+            info!(
+                self,
+                [container],
+                "Container {container} is queued; its registration timeout is paused"
+            );
+            self.timers.pause_registration(self.now, container);
+        } else {
+            self.timers.resume_registration(self.now, container);
+        }
+    }
+
+    pub(super) fn container_downloads(&mut self, container: &ContainerId, now: Option<Download>) {
+        let Some(executor) = self.executor_of_container_mut(container) else { return };
+        let LaunchState::Starting { download, .. } = &mut executor.launch else { return };
+        *download = now;
+
+        self.holders.download_ended(container);
+        self.holdings_changed(container);
+    }
+
     /// The sandbox or the checkpoints could not be made, so the executor never was.
-    pub(super) fn sandbox_failed(
-        &mut self,
-        id: &FrameworkId,
-        executor: &ExecutorId,
-        container: &ContainerId,
-        launch_executor: Option<bool>,
-        error: &str,
-    ) {
-        self.prepared_launches.remove(container);
+    fn sandbox_failed(&mut self, failed: &Executor, launch_executor: Option<bool>, error: &str) {
+        let Executor { framework: id, id: executor, container, .. } = failed;
+        self.close_launch(container);
         self.abandoned.container_exited(container);
-        self.end_turn(container);
         let Some(framework) = self.framework(id) else { return };
-        let Some(failed) = framework.executors.get(executor).filter(|e| e.container == *container) else { return };
         let tasks: Vec<mesos::TaskInfo> = failed.queued_tasks.iter().map(|task| (**task).clone()).collect();
         if let Some(framework) = self.framework_mut(id) {
             framework.executors.remove(executor);

@@ -19,7 +19,8 @@ use crate::ids::{ContainerId, ExecutorId, FrameworkId, ResourceProviderId, TaskI
 use crate::limits::{Share, executor_limits};
 use crate::paths;
 use crate::state::{
-    AgentState, Connection, Executor, ExecutorState, Framework, FrameworkState, PendingLaunch,
+    AgentState, Connection, Executor, ExecutorState, Framework, FrameworkState, LaunchRequest,
+    LaunchState, PendingLaunch,
 };
 use crate::task::create_task;
 
@@ -37,6 +38,7 @@ impl Agent {
     pub(super) fn launch_pending(&mut self, id: &FrameworkId, pending: &PendingLaunch) {
         let Some(framework) = self.framework(id) else { return };
         let executor = ExecutorId::from(&pending.executor.executor_id);
+        self.executor_changed(id, &executor);
         let what = describe(&pending.tasks, pending.group);
         if framework.state == FrameworkState::Terminating {
             warning!(self, [id], "Ignoring running {what} of framework {id} because the framework is terminating");
@@ -70,6 +72,13 @@ impl Agent {
         match existing {
             None => self.add_executor(&framework, &executor, pending),
             Some(existing) => self.run_on(id, &existing, pending),
+        }
+    }
+
+    /// The executor may have nothing left to run, which is examined after the current event.
+    pub(super) fn executor_changed(&mut self, framework: &FrameworkId, id: &ExecutorId) {
+        if let Some(executor) = self.executor(framework, id) {
+            self.changed_containers.insert(executor.container.clone());
         }
     }
 
@@ -189,6 +198,8 @@ impl Agent {
             generated_for_command_task: pending.generated,
             state: ExecutorState::Registering,
             connection: Connection::Unknown,
+            launch: LaunchState::Over,
+            deliveries: BTreeMap::new(),
             tasks_from: crate::time::Time::default(),
             queued_tasks: pending.tasks.iter().cloned().map(Arc::new).collect(),
             queued_groups: groups,
@@ -210,6 +221,8 @@ impl Agent {
             executor.directory
         );
         let launch = self.prepare_launch(framework, &executor, pending);
+        let request = Arc::new(LaunchRequest { launch, launch_executor: pending.launch_executor });
+        executor.launch = LaunchState::Queued(Arc::clone(&request));
         // Nothing of it is written before its turn.
         executor.checkpoint = false;
         self.homes.add(&executor);
@@ -219,7 +232,7 @@ impl Agent {
         if let Some(framework) = self.framework_mut(&framework.id) {
             framework.executors.insert(id.clone(), Arc::new(executor));
         }
-        self.wait_for_turn(launch, pending.launch_executor);
+        self.wait_for_turn(&request.launch);
     }
 
     pub(super) fn attach_sandbox(&mut self, executor: &Executor) {

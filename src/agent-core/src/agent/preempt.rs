@@ -49,11 +49,7 @@ impl Agent {
                 message: Some("Container preempted by QoS correction".to_owned()),
                 ..Termination::default()
             };
-            if let Some(executor) = self.executor_mut(&executor.framework, &executor.id) {
-                executor.state = ExecutorState::Terminating;
-                executor.pending_termination = Some(Arc::new(termination));
-            }
-            self.destroy_executor_container(&executor.container);
+            self.destroy_executor(&executor.container, Some(termination));
             self.metrics.executors_preempted += 1;
         }
     }

@@ -195,7 +195,7 @@ impl Agent {
             }
             Connection::Unknown => {
                 info!(self, [executor], "Killing executor {executor} because no pid or http checkpoint file was found");
-                self.destroy_executor_container(&executor.container);
+                self.destroy_executor(&executor.container, None);
             }
         }
     }

@@ -99,6 +99,8 @@ impl Agent {
             generated_for_command_task: generated,
             state: ExecutorState::Registering,
             connection,
+            launch: crate::state::LaunchState::Over,
+            deliveries: Default::default(),
             tasks_from: crate::time::Time::default(),
             queued_tasks: Vector::new(),
             queued_groups: Vector::new(),

@@ -2,7 +2,6 @@
 //! `reregisterExecutorTimeout`).
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use proto::mesos::TaskState;
 use proto::mesos::internal::{ExecutorReregisteredMessage, ReconnectExecutorMessage, ReregisterExecutorMessage};
@@ -165,16 +164,12 @@ impl Agent {
             .collect();
         for executor in missing {
             info!(self, [executor], "Killing un-reregistered executor {executor}");
-            self.destroy_executor_container(&executor.container);
             let termination = self.agent_caused(
                 &executor.framework,
                 Reason::ExecutorReregistrationTimeout,
                 format!("Executor did not reregister within {within}"),
             );
-            if let Some(executor) = self.executor_mut(&executor.framework, &executor.id) {
-                executor.state = ExecutorState::Terminating;
-                executor.pending_termination = Some(Arc::new(termination));
-            }
+            self.destroy_executor(&executor.container, Some(termination));
         }
         // Their frameworks will be told that they are lost, so they must not run on.
         for (container, task) in std::mem::take(&mut self.forgotten_tasks) {

@@ -1,16 +1,14 @@
 //! An executor must end, and is destroyed if it takes too long (upstream: `Slave::shutdownExecutor`,
 //! `_shutdownExecutor`, `shutdownExecutorTimeout`, `registerExecutorTimeout`).
 
-use std::sync::Arc;
-
 use proto::mesos::TaskState;
 use proto::mesos::internal::ShutdownExecutorMessage;
 use proto::mesos::task_status::Reason;
 use record::{info, warning};
 
 use super::Agent;
+use super::launch_container::not_launched;
 use super::send::ToExecutor;
-use crate::effect::Effect;
 use crate::event::Termination;
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid};
 use crate::state::{AgentState, ExecutorState, FrameworkState};
@@ -50,7 +48,7 @@ impl Agent {
     /// A launch that still waits, for example for a hook, would start the executor after its shutdown.
     fn drop_pending_launches(&mut self, id: &FrameworkId, executor: &ExecutorId) {
         let Some(framework) = self.framework(id).filter(|framework| framework.state == FrameworkState::Running) else { return };
-        for launch in framework.pending.iter().filter(|launch| launch.executor.executor_id.value == executor.as_str()) {
+        for launch in framework.pending_for(executor) {
             let message = "The executor was shut down before it got the task";
             self.drop_tasks(id, &launch.framework, &launch.tasks, Some(executor), Reason::ExecutorTerminated, message);
         }
@@ -81,8 +79,9 @@ impl Agent {
             ExecutorState::Terminating | ExecutorState::Terminated => return,
         }
         info!(self, [executor], "Shutting down executor {executor}");
-        if self.withdraw_launch(&executor) {
-            return;
+        if !executor.launch.has_container() {
+            let cause = not_launched("Executor terminating".to_owned());
+            return self.destroy_executor(&executor.container, Some(cause));
         }
         if let Some(executor) = self.executor_mut(framework, id) {
             executor.state = ExecutorState::Terminating;
@@ -107,7 +106,7 @@ impl Agent {
         match executor.state {
             ExecutorState::Terminating => {
                 info!(self, [executor], "Killing executor {executor}");
-                self.destroy_executor_container(container);
+                self.destroy_executor(container, None);
             }
             ExecutorState::Registering | ExecutorState::Running | ExecutorState::Terminated => {}
         }
@@ -129,22 +128,12 @@ impl Agent {
         }
         let within = self.config.executor_registration_timeout;
         info!(self, [executor], "Terminating executor {executor} because it did not register within {within}");
-        self.destroy_executor_container(container);
         let termination = Termination {
             state: Some(TaskState::TaskFailed as i32),
             reason: Some(Reason::ExecutorRegistrationTimeout as i32),
             message: Some(format!("Executor did not register within {within}")),
             ..Termination::default()
         };
-        if let Some(executor) = self.executor_mut(framework, id) {
-            executor.state = ExecutorState::Terminating;
-            executor.pending_termination = Some(Arc::new(termination));
-        }
-    }
-
-    /// Destroys a container; one whose launch still waits for its checkpoints never starts.
-    pub(super) fn destroy_executor_container(&mut self, container: &ContainerId) {
-        self.prepared_launches.remove(container);
-        self.effects.push(Effect::Destroy { container: container.clone() });
+        self.destroy_executor(container, Some(termination));
     }
 }

@@ -53,7 +53,7 @@ impl Agent {
                         Some(ExecutorState::Terminating) | None => {}
                     }
                 }
-                self.held_launches.review_all();
+                self.resume_held_launches_of(id);
                 self.launch_ready(id); // what is pending and waits for nothing goes with it
                 self.remove_framework_if_idle(id);
             }

@@ -206,6 +206,7 @@ impl Agent {
         if pending.tasks.is_empty() {
             let pending = framework.pending.remove(at);
             let executor = ExecutorId::from(&pending.executor.executor_id);
+            self.executor_changed(id, &executor);
             self.executor_not_launched(id, &executor, pending.launch_executor);
         }
         true
@@ -344,6 +345,7 @@ impl Agent {
             return;
         }
         if is_terminal(update.status.state) {
+            self.executor_changed(&framework, executor);
             self.release_task_resources(update, source, executor, ask_hooks);
         } else {
             self.hand_to_manager(update, source, ask_hooks);

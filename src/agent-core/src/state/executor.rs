@@ -1,5 +1,6 @@
 //! One executor run and its tasks.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use imbl::{OrdMap, Vector};
@@ -10,6 +11,7 @@ use validation::secrets::{Redact, Secrets};
 use crate::effect::RunPath;
 use crate::event::Termination;
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, RequestId, TaskId, Uuid};
+use crate::state::LaunchState;
 use crate::time::Time;
 
 /// Where an executor is in its life.
@@ -65,6 +67,15 @@ pub struct PendingStatus {
     pub state: i32,
 }
 
+/// Tasks that are sent together.
+#[derive(Debug, Clone)]
+pub(crate) struct Delivery {
+    pub tasks: Vec<TaskId>,
+    pub groups: Vec<Arc<mesos::TaskGroupInfo>>,
+    /// Answers that have not come.
+    pub awaited: usize,
+}
+
 /// One executor run.
 #[derive(Debug, Clone)]
 pub struct Executor {
@@ -88,6 +99,8 @@ pub struct Executor {
     pub generated_for_command_task: bool,
     /// Its life.
     pub state: ExecutorState,
+    /// The launch of its container.
+    pub launch: LaunchState,
     /// Its process.
     pub connection: Connection,
     /// It gets no tasks before.
@@ -96,6 +109,8 @@ pub struct Executor {
     pub queued_tasks: Vector<Arc<mesos::TaskInfo>>,
     /// Groups among the queued tasks, which are sent together.
     pub queued_groups: Vector<Arc<mesos::TaskGroupInfo>>,
+    /// Queued tasks that are about to be sent, by the number of their delivery.
+    pub(crate) deliveries: BTreeMap<u64, Delivery>,
     /// Tasks that have been sent and are not terminal.
     pub launched_tasks: OrdMap<TaskId, Arc<mesos::Task>>,
     /// Terminal tasks whose terminal update is not acknowledged.
@@ -133,6 +148,11 @@ impl Executor {
         }
         let unacknowledged = std::mem::take(&mut self.terminated_tasks).into_iter();
         self.terminated_tasks = unacknowledged.map(|(id, task)| (id, without_secrets(task, secrets))).collect();
+    }
+
+    /// Whether any task has not ended.
+    pub(crate) fn has_live_tasks(&self) -> bool {
+        !self.queued_tasks.is_empty() || !self.launched_tasks.is_empty()
     }
 
     /// Whether any task is not completed.

@@ -26,14 +26,23 @@ pub enum Awaited {
     Acknowledgement(TaskId),
     /// The removal of the earlier run of their executor, which is in this container.
     EarlierRun(ContainerId),
-    /// The release of a volume, GPU or port that an ended task's container holds. The ticket identifies the wait.
-    Release(Ticket),
+    /// The release of a volume, GPU or port that an ended task's container holds.
+    Release(Hold),
     /// The write that makes their reservations durable and their volumes exist.
     Resources(Ticket),
     /// The authorizer plug-in's answer for this principal.
     Permissions(Option<String>),
     /// The labels that hooks give them.
     Labels(Ticket),
+}
+
+/// One wait for something that an ended task's container holds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Hold {
+    /// Identifies its timeout.
+    pub(crate) ticket: Ticket,
+    /// `None` if any container's GPU would do.
+    pub(crate) holder: Option<ContainerId>,
 }
 
 /// Tasks that have arrived and wait for something before they meet their executor: an old directory of the same
@@ -94,6 +103,11 @@ impl Framework {
     /// Whether it has neither executors nor pending tasks, so that it can be forgotten.
     pub fn idle(&self) -> bool {
         self.executors.is_empty() && self.pending.is_empty()
+    }
+
+    /// The pending launches for one executor.
+    pub(crate) fn pending_for(&self, id: &ExecutorId) -> impl Iterator<Item = &Arc<PendingLaunch>> {
+        self.pending.iter().filter(|launch| launch.executor.executor_id.value == id.as_str())
     }
 
     /// Whether its executors and tasks are checkpointed.

@@ -115,6 +115,13 @@ impl Script {
                 let container = world.container_of(line.word(1)?, line.word(2)?).ok_or("no such container")?;
                 world.event(Event::ContainerQueued { container, queued: true });
             }
+            "container-pulls" => {
+                let container = world.container_of(line.word(1)?, line.word(2)?);
+                let container = container.ok_or("no such container")?;
+                let download = Some(agent_core::state::Download::Image);
+                world.event(Event::ContainerDownloads { container, download });
+            }
+            "hold-launches" => world.hold_launches = true,
             "omit-trace" => world.trace.clear(),
             "hold-updates" => world.hold_updates = true,
             "exit" => {

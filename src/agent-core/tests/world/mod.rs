@@ -51,6 +51,8 @@ pub struct World {
     pub hold_destroys: bool,
     /// Changes of containers' resources never return.
     pub hold_updates: bool,
+    /// Containers never finish starting.
+    pub hold_launches: bool,
     pub held_removals: Vec<String>,
     /// Answers of hooks that the agent has not got yet, oldest first.
     pub hook_answers: Vec<Event>,
@@ -99,6 +101,7 @@ impl World {
             hold_removals: false,
             hold_destroys: false,
             hold_updates: false,
+            hold_launches: false,
             held_removals: Vec::new(),
             hook_answers: Vec::new(),
             disk_used: 0.0,
@@ -282,6 +285,9 @@ impl World {
                     self.disk.forked(&launch.framework, &launch.executor, &launch.container);
                 }
                 self.containers.insert(launch.container.clone(), (launch.framework, launch.executor));
+                if self.hold_launches {
+                    return Vec::new();
+                }
                 vec![Event::ContainerLaunched { container: launch.container, result: Ok(()) }]
             }
             Effect::Destroy { .. } if self.hold_destroys => Vec::new(),

@@ -59,7 +59,8 @@ impl Shell {
             Effect::Launch(launch) => self.containerizer.launch(launch_request(*launch, self.executor_key.as_deref())),
             Effect::Destroy { container } => self.containerizer.destroy(container.as_str()),
             Effect::RetireContainer { container } => self.containerizer.retire(container.as_str()),
-            Effect::UpdateResources { ticket, container, resources, limits } => {
+            Effect::UpdateResources { ticket, container, resources, limits, ended_volumes } => {
+                self.containerizer.set_ended_volumes(container.as_str(), ended_volumes);
                 let update = self.containerizer.update(container.as_str(), resources, limits);
                 self.containerizer.notify_when_updated(ticket.0, update);
             }
@@ -231,6 +232,13 @@ fn kind(container: &RecoverableContainer) -> Kind {
 fn forward(notice: Notice, answered: &UnboundedSender<Event>) {
     let _ = answered.send(match notice {
         Notice::Queued { container, queued } => Event::ContainerQueued { container: ContainerId::new(container), queued },
+        Notice::Downloads { container, phase } => Event::ContainerDownloads {
+            container: ContainerId::new(container),
+            download: crate::launch_phase::download_in(phase),
+        },
+        Notice::VolumeBusy { container, volume, busy } => {
+            Event::VolumeBusy { container: ContainerId::new(container), volume, busy }
+        }
         Notice::Launched { container, result } => {
             Event::ContainerLaunched { container: ContainerId::new(container), result }
         }

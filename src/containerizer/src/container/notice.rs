@@ -6,6 +6,8 @@ use proto::mesos::Resource;
 use proto::mesos::slave::ContainerTermination;
 use tokio::sync::mpsc::UnboundedSender;
 
+use super::timeline::Phase;
+
 /// What the agent is told, in order.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Notice {
@@ -15,6 +17,22 @@ pub enum Notice {
         container: String,
         /// Whether it is queued now.
         queued: bool,
+    },
+    /// An executor's launch has begun or ended a step that downloads.
+    Downloads {
+        /// Which.
+        container: String,
+        /// [`Phase::Pull`], [`Phase::Fetch`] if it can write to volumes, or else [`Phase::Start`].
+        phase: Phase,
+    },
+    /// A container's processes use the exclusive volume of an ended task, or have stopped using it.
+    VolumeBusy {
+        /// Which.
+        container: String,
+        /// As the agent named it.
+        volume: Box<Resource>,
+        /// Whether it is in use now.
+        busy: bool,
     },
     /// A launch ended. After an error there is no container.
     Launched {
@@ -96,5 +114,35 @@ impl Pause {
 impl Drop for Pause {
     fn drop(&mut self) {
         self.report(false);
+    }
+}
+
+/// Reports a launch as downloading until it is dropped.
+pub(crate) struct Download {
+    notices: UnboundedSender<Notice>,
+    container: String,
+}
+
+impl Download {
+    pub(crate) fn begin(
+        notices: &UnboundedSender<Notice>,
+        container: String,
+        phase: Phase,
+    ) -> Self {
+        let notices = notices.clone();
+        let download = Self { notices, container };
+        download.report(phase);
+        download
+    }
+
+    fn report(&self, phase: Phase) {
+        let container = self.container.clone();
+        let _ = self.notices.send(Notice::Downloads { container, phase });
+    }
+}
+
+impl Drop for Download {
+    fn drop(&mut self) {
+        self.report(Phase::Start);
     }
 }

@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::task::Poll;
 
-use container_core::{Event, Key, Owner, Step};
+use container_core::{Event, Key, Owner, Runtime, Step};
 use proto::mesos::slave::ContainerConfig;
 use resources::Resources;
 
@@ -12,8 +12,9 @@ use super::{Allocation, Driver, Entry, Table};
 use crate::ContainerId;
 use crate::concurrency::queues::Job;
 use crate::concurrency::retries;
-use crate::container::Container;
-use crate::container::notice::Notice;
+use crate::container::notice::{Download, Notice};
+use crate::container::timeline::Phase;
+use crate::container::{Container, Launch};
 use crate::isolator::OwnedUpdate;
 use crate::steps::{Killed, Leftover};
 
@@ -128,7 +129,10 @@ impl Driver {
             }));
         }
         let executor = (launch.owner == Owner::Agent).then(|| key.id.clone());
+        let download = executor.clone().zip(download_in(step, &launch));
+        let download = download.map(|(id, phase)| Download::begin(&self.notices, id, phase));
         let work = async move {
+            let _download = download;
             let report = |queued| {
                 executor.iter().for_each(|id| {
                     driver.notify(Notice::Queued {
@@ -165,7 +169,7 @@ impl Driver {
             Arc::clone(&entry.container),
             entry.wanted.take()?,
         );
-        let update = OwnedUpdate {
+        let mut update = OwnedUpdate {
             directory: container.sandbox.clone().unwrap_or_default(),
             before: entry
                 .allocation
@@ -175,7 +179,13 @@ impl Driver {
             resources: wanted.resources.clone(),
             limits: wanted.limits.clone(),
         };
-        let work = async move { driver.steps.update(&container, update).await };
+        let ended = std::mem::take(&mut entry.ended_volumes);
+        let work = async move {
+            driver
+                .keep_busy_volumes(&container, ended, &mut update)
+                .await;
+            driver.steps.update(&container, update).await
+        };
         self.spawn(
             entry,
             key,
@@ -245,6 +255,24 @@ impl Driver {
     }
 }
 
+/// Docker's fetch does not count, because its volumes are mounted afterwards.
+fn download_in(step: Step, launch: &Launch) -> Option<Phase> {
+    let config = &launch.request.config;
+    let info = config.container_info.as_ref();
+    let image = info.and_then(|info| info.mesos.as_ref()?.image.as_ref());
+    let mut volumes = info.into_iter().flat_map(|info| &info.volumes);
+
+    match (launch.container.runtime(), step) {
+        (Runtime::Docker, Step::Pull) => Some(Phase::Pull),
+        (Runtime::Mesos, Step::Provision) if image.is_some() => Some(Phase::Pull),
+        (Runtime::Mesos, Step::Prepare) => volumes
+            .any(|one| one.image.is_some())
+            .then_some(Phase::Pull),
+        (Runtime::Mesos, Step::Fetch) if !config.command_info.uris.is_empty() => Some(Phase::Fetch),
+        _ => None,
+    }
+}
+
 /// The volumes and GPUs of a task that was killed during the launch may belong to another task by now. All other changes
 /// wait for the update that precedes the delivery of tasks.
 fn give_up_unwanted(config: &mut ContainerConfig, wanted: &Allocation) {
@@ -253,6 +281,11 @@ fn give_up_unwanted(config: &mut ContainerConfig, wanted: &Allocation) {
     let exclusive =
         unwanted.filter(|resource| resource.is_persistent_volume() || resource.name() == "gpus");
     config.resources = (&launched - &exclusive).to_proto();
+
+    // `filesystem/posix` links the volumes that are listed here.
+    if let Some(info) = &mut config.executor_info {
+        info.resources.clone_from(&config.resources);
+    }
 }
 
 /// `None` after a panic, so that a defect in one step does not leave its container waiting.

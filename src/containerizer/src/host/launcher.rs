@@ -78,6 +78,16 @@ impl Launcher {
         }
     }
 
+    /// The processes of a container, without those of nested containers. `pid` is its first one.
+    pub(crate) fn processes(&self, id: &ContainerId, pid: i32) -> Result<Vec<i32>, Error> {
+        if let Launcher::Linux(launcher) = self
+            && let Some(pids) = launcher.processes(id)?
+        {
+            return Ok(pids);
+        }
+        Ok(process::members(pid)?)
+    }
+
     /// Kills every process of a container; `pid` is its first one, if that is known. Comes back when nothing is alive.
     /// `timeout` replaces the launcher's own.
     pub fn destroy(&self, id: &ContainerId, pid: Option<i32>, timeout: Option<Duration>) -> Result<(), Error> {

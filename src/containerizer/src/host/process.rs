@@ -83,6 +83,11 @@ pub fn task_elsewhere(first: i32) -> Option<i32> {
     all.values().filter(is_second).find(|stat| files(stat.pid).is_some_and(|there| there != here)).map(|stat| stat.pid)
 }
 
+/// What [`kill_all`] would kill. Blocks.
+pub(crate) fn members(root: i32) -> io::Result<Vec<i32>> {
+    Ok(Table::fresh()?.members(root))
+}
+
 /// Kills everything that belongs to the container whose first process is, or was, `root`: stops what it finds
 /// until nothing new appears, then kills all. Comes back when nothing is alive any more. Blocks.
 ///
@@ -91,8 +96,8 @@ pub fn kill_all(root: i32, patience: Duration) -> Result<(), Error> {
     kill_members(root, Signal::SIGSTOP, patience)
 }
 
-/// As [`kill_all`], for a helper that recovery does not look for. It is not stopped first, because it would stay stopped
-/// forever if the agent exited at that moment.
+/// As [`kill_all`], for a helper that is no container. It is not stopped first, because it could
+/// stay stopped forever if the agent exited at that moment.
 pub fn kill_helper(root: i32, timeout: Duration) -> Result<(), Error> {
     kill_members(root, Signal::SIGKILL, timeout)
 }

@@ -161,7 +161,7 @@ impl FilesystemLinux {
 }
 
 /// Removes a persistent volume from a sandbox. An error ends the executor, with its other tasks.
-fn release(directory: &Path, name: &str) -> std::io::Result<()> {
+pub(super) fn release(directory: &Path, name: &str) -> std::io::Result<()> {
     let target = directory.join(name);
     let sandbox = sandbox::hold(directory)?;
     if target.read_link().is_ok() {

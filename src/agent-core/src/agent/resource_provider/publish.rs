@@ -9,14 +9,14 @@ use resources::{Resource, Resources};
 
 use super::of_type;
 use crate::agent::{Agent, DeliveryId};
-use crate::ids::{ContainerId, ExecutorId, FrameworkId, ResourceProviderId, Uuid};
+use crate::ids::{ContainerId, ResourceProviderId, Uuid};
 use crate::state::resource_provider::Publication;
 
 /// What goes on when resources are usable.
 #[derive(Debug)]
 pub(crate) enum AfterPublishing {
     /// The container is launched.
-    Launch { framework: FrameworkId, executor: ExecutorId, container: ContainerId },
+    Launch(ContainerId),
     /// The container is told about its new tasks.
     Deliver(DeliveryId),
 }
@@ -103,9 +103,7 @@ impl Agent {
 
     fn published(&mut self, then: AfterPublishing, result: Result<(), String>) {
         match then {
-            AfterPublishing::Launch { framework, executor, container } => {
-                self.start_container(&framework, &executor, &container, result);
-            }
+            AfterPublishing::Launch(container) => self.start_container(&container, result),
             AfterPublishing::Deliver(delivery) => self.delivery_published(delivery, result),
         }
     }

@@ -98,6 +98,23 @@ impl LinuxLauncher {
         Ok(pid)
     }
 
+    /// `None` if the container has no cgroup.
+    pub(super) fn processes(&self, id: &ContainerId) -> Result<Option<Vec<i32>>, Error> {
+        let cgroup = self.hierarchies[0].cgroup(self.path(id));
+        if !cgroup.exists() {
+            return Ok(None);
+        }
+
+        let mut pids = cgroup.processes()?;
+        for path in cgroup.descendants()? {
+            if !path.starts_with(cgroups::SEPARATOR) {
+                // The container may remove a cgroup of its own at any time.
+                pids.extend(cgroup.child(path).processes().unwrap_or_default());
+            }
+        }
+        Ok(Some(pids))
+    }
+
     /// Whether there was a cgroup.
     pub(super) fn destroy(&self, id: &ContainerId, timeout: Option<std::time::Duration>) -> Result<bool, Error> {
         let mut found = false;

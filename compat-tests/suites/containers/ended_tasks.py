@@ -1,0 +1,221 @@
+"""Nothing of an ended task writes to its successor's volume, or holds a port needlessly."""
+
+import base64
+import contextlib
+import json
+import socket
+import sys
+
+import pytest
+
+from harness import cgroups, http, hung, messages
+from harness.linux_agent import linux_agent
+from harness.long import long
+from harness.tasks import command_task, custom_task
+from harness.waiting import eventually
+
+REASON = cgroups.why_not()
+pytestmark = [
+    pytest.mark.ours_only("1.11.0 holds nothing back, and ends an executor with a busy volume"),
+    pytest.mark.skipif(bool(REASON), reason=str(REASON)),
+]
+POSIX = {"isolation": "filesystem/posix", "launcher": "posix"}
+SLEEP = "exec sleep 1000"
+# Python's own `mmap` keeps a descriptor.
+MAPS_FILE = (
+    "import ctypes, os, time; file = os.open('data/file', os.O_RDWR | os.O_CREAT);"
+    "ctypes.CDLL(None).mmap(None, 1, 3, 1, file, None); os.close(file);"
+    "print(os.getpid(), flush=True); time.sleep(1000)"
+)
+
+
+def volume(name="a"):
+    disk = {"persistence": {"id": name}, "volume": {"mode": "RW", "container_path": "data"}}
+    role = {"reservations": [{"type": "STATIC", "role": "dev"}], "allocation_info": {"role": "dev"}}
+    return messages.scalar("disk", 1.0, disk=disk, **role)
+
+
+@contextlib.contextmanager
+def agent_with_volumes(**flags):
+    flags["resources"] = "cpus:8;mem:8192;disk:1000;disk(dev):100"
+    with linux_agent(executor_reregistration_timeout="15secs", **flags) as node:
+        create = {"volumes": [volume("a"), volume("b")]}
+        node.batch.accept(lambda _: [{"type": "CREATE", "create": create}])
+        yield node
+
+
+def launch(node, name, command, disks=(), custom=False, uris=()):
+    def operations(offer):
+        task = command_task(name, offer, command)
+        if custom:
+            task = custom_task(name, offer, offer["framework_id"]["value"], "careless_executor.py")
+            task["data"] = base64.b64encode(command.encode()).decode()
+        task.get("executor", task)["command"]["uris"] = list(uris)
+        task["resources"] += disks
+        return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
+
+    node.batch.accept(operations)
+
+
+def start(node, name, command, disks=()):
+    """Runs a task on the careless executor. Returns the process ID that `command` prints."""
+    file = node.agent.directory / name
+    launch(node, name, f"exec >{file}; {command}", disks, custom=True)
+    node.reaches(name, "TASK_RUNNING")
+    return hung.pid_in(file)
+
+
+def wait_for_phase(node, name, phase):
+    def phases():
+        tasks = http.get_json(node.agent.address, "/task-launch")["tasks"]
+        return {task["task_id"]: task["phase"] for task in tasks}
+
+    eventually(lambda: phases().get(name) == phase, 30, f"{name} has the phase {phase}")
+
+
+@contextlib.contextmanager
+def slow_download(node, custom=False):
+    """The task `old` downloads into its volume. Yields the connection, which owes one byte."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(60)
+        url = f"http://127.0.0.1:{server.getsockname()[1]}/file"
+        uris = [{"value": url, "output_file": "data/file"}]
+        launch(node, "old", SLEEP, [volume()], custom, uris)
+
+        with server.accept()[0] as connection:
+            connection.recv(65536)
+            connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 65537\r\n\r\n" + bytes(65536))
+            file = node.agent.work_dir / "volumes/roles/dev/a/file"
+            eventually(file.exists, 30, "the download writes to the volume")
+            yield connection, uris
+
+
+def assert_closed(connection):
+    with contextlib.suppress(ConnectionResetError):
+        assert connection.recv(1, socket.MSG_DONTWAIT) == b""
+
+
+@pytest.mark.parametrize("custom", [False, True], ids=["command", "custom"])
+def test_a_killed_download_ends_before_the_next_task_gets_its_volume(custom):
+    with agent_with_volumes() as node, slow_download(node, custom) as (connection, _):
+        node.kill("old")
+        assert node.run("echo new >data/file; cat data/file", resources=(volume(),)) == "new\n"
+        assert_closed(connection)
+
+        metrics = http.get_json(node.agent.address, "/metrics/snapshot")
+        assert metrics["slave/container_launch_errors"] == 0
+
+
+def test_a_download_that_another_task_needs_holds_the_volume_until_it_ends():
+    with agent_with_volumes() as node, slow_download(node, custom=True) as (connection, uris):
+        launch(node, "other", SLEEP, custom=True, uris=uris)
+        wait_for_phase(node, "other", "fetching")
+        node.kill("old")
+        launch(node, "new", "true", [volume()])
+        wait_for_phase(node, "new", "held_resources")
+
+        connection.sendall(b"x")
+        node.reaches("new", "TASK_FINISHED")
+
+
+def test_a_restarted_agent_ends_the_download_of_an_interrupted_launch():
+    with agent_with_volumes() as node, slow_download(node) as (connection, _):
+        node.agent.process.kill()
+        node.agent.process.wait()
+        node.restart()
+        node.reaches("old", "TASK_DROPPED")
+
+        node.run("true", resources=(volume(),))
+        assert_closed(connection)
+
+
+@pytest.mark.parametrize(
+    ("command", "flags"),
+    [
+        pytest.param(f"cd data; echo $$; {SLEEP}", {}, id="directory"),
+        pytest.param(f"exec 3>data/file; echo $$; {SLEEP}", POSIX, id="file"),
+        pytest.param(f'exec {sys.executable} -c "{MAPS_FILE}"', {}, id="mapping", marks=long),
+    ],
+)
+def test_an_executor_without_tasks_ends_if_it_still_uses_a_volume(command, flags):
+    with agent_with_volumes(**flags) as node:
+        writer = start(node, "old", command, [volume()])
+        node.kill("old")
+        node.run("true", resources=(volume(),))
+        assert hung.is_gone(writer)
+
+
+@pytest.mark.parametrize("flags", [{}, pytest.param(POSIX, marks=long)], ids=["linux", "posix"])
+def test_a_busy_volume_is_held_across_a_restart_and_other_tasks_keep_running(flags):
+    with agent_with_volumes(**flags) as node:
+        stop = node.agent.directory / "stop"
+        other = start(node, "other", f"echo $$; {SLEEP}")
+        writes = f"cd data; echo $$; until [ -e {stop} ]; do sleep 0.1; done; echo old >>file"
+        start(node, "old", writes, [volume()])
+        node.kill("old")
+        node.restart()
+
+        launch(node, "new", "echo new >>data/file", [volume()])
+        launch(node, "same-path", "echo $$ >data/file", [volume("b")], custom=True)
+        for name in ("new", "same-path"):
+            wait_for_phase(node, name, "held_resources")
+
+        stop.touch()
+        node.reaches("new", "TASK_FINISHED")
+        volumes = node.agent.work_dir / "volumes/roles/dev"
+        hung.pid_in(volumes / "b/file")
+        assert (volumes / "a/file").read_text() == "old\nnew\n"
+        assert not hung.is_gone(other)
+
+
+def test_a_submount_and_readers_end_nothing():
+    command = "touch data/file; exec 3<data/file; mkdir data/sub; mount -t tmpfs none data/sub"
+    with agent_with_volumes() as node:
+        reader = start(node, "old", f"{command} && cd data/sub && echo $$; {SLEEP}", [volume()])
+        pattern = "slaves/*/frameworks/*/executors/custom/runs/latest"
+        (sandbox,) = node.agent.work_dir.glob(pattern)
+
+        with open(f"/proc/{node.agent.process.pid}/root{sandbox}/data/file"):
+            node.kill("old")
+            node.run("true", resources=(volume(),))
+        assert not hung.is_gone(reader)
+
+
+@pytest.mark.parametrize(
+    ("plugin", "failure", "is_held"),
+    [
+        pytest.param("address", "exit 1", False, marks=long),
+        ("mapper", "exit 1", False),
+        pytest.param("mapper", "kill -9 $$", True, marks=long),
+        ("firewall", "exit 1", True),
+    ],
+)
+def test_a_failed_add_holds_a_port_only_if_it_may_be_mapped(tmp_path, plugin, failure, is_held):
+    mapper = {"type": "mapper", "capabilities": {"portMappings": True}}
+    plugins = [{"type": "address"}, mapper, {"type": "firewall"}]
+    (tmp_path / "networks").mkdir()
+    network = {"name": "web", "cniVersion": "0.2.0", "plugins": plugins}
+    (tmp_path / "networks/web.conflist").write_text(json.dumps(network))
+
+    result = json.dumps({"ip4": {"ip": "10.232.0.2/16"}})
+    for name in (one["type"] for one in plugins):
+        fails = f"[ -e $0-fails-$CNI_COMMAND ] && {failure}"
+        (tmp_path / name).write_text(f"#!/bin/sh\nread -r _\n{fails}\necho '{result}'\n")
+        (tmp_path / name).chmod(0o755)
+    (tmp_path / f"{plugin}-fails-ADD").touch()
+    (tmp_path / "mapper-fails-DEL").touch()
+
+    info = {"name": "web", "port_mappings": [{"host_port": 31001, "container_port": 80}]}
+    container = {"type": "MESOS", "network_infos": [info]}
+    flags = {"network_cni_config_dir": tmp_path / "networks", "network_cni_plugins_dir": tmp_path}
+    flags |= {"http_command_executor": "true", "http_executor_domain_sockets": "true"}
+    with linux_agent(**flags) as node:
+        assert "failed to attach" in node.refusal(container)
+        node.logs("(retry 1 of")
+        (tmp_path / f"{plugin}-fails-ADD").unlink()
+
+        name = node.launch(SLEEP, container)
+        if is_held:
+            wait_for_phase(node, name, "held_resources")
+        else:
+            node.reaches(name, "TASK_RUNNING")

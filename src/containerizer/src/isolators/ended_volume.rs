@@ -1,0 +1,76 @@
+//! The exclusive volume of an ended task, while its executor's sandbox still has it.
+//!
+//! A failed unmount cannot tell whether it is busy: a submount or the agent's own reads make an
+//! unmount fail too, and `filesystem/posix` mounts nothing.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use linux::mounts::{self, Mount};
+use proto::mesos::Resource;
+
+use super::filesystem_linux;
+use super::filesystem_posix::{volume_path, volumes};
+use crate::host::open_files::Location;
+
+#[derive(Debug, Clone)]
+pub struct EndedVolume {
+    pub resource: Resource,
+    pub location: Location,
+    sandbox: PathBuf,
+    name: String,
+}
+
+/// Where the link or the mount at `target` leads.
+fn location_at(table: &[Mount], target: &Path, link: &Path, source: &Path) -> Option<Location> {
+    if mounts::is_mount_point(table, target) {
+        return Location::of(table, target);
+    }
+    Location::of(table, source).filter(|_| target.read_link().is_ok_and(|found| found == link))
+}
+
+impl EndedVolume {
+    /// Those of `ended` that are in the sandbox. `known` is what the container has, and is empty
+    /// after a restart. Blocks.
+    pub fn find(
+        work_dir: &Path,
+        sandbox: &Path,
+        ended: &[Resource],
+        known: &[Resource],
+    ) -> io::Result<Vec<EndedVolume>> {
+        let table = mounts::table()?;
+        let real_work_dir = work_dir.canonicalize()?;
+        let real_sandbox = sandbox.canonicalize()?;
+
+        let mut found = Vec::new();
+        for (resource, name) in volumes(ended) {
+            // The root of a disk is not resolved, because that could hang.
+            if let Some(link) = volume_path(work_dir, resource)
+                && let Some(source) = volume_path(&real_work_dir, resource)
+                && let Some(location) =
+                    location_at(&table, &real_sandbox.join(name), &link, &source)
+            {
+                // Another volume may have taken its place before the restart.
+                let is_source = Location::of(&table, &source).as_ref() == Some(&location);
+                if is_source || known.contains(resource) {
+                    found.push(EndedVolume {
+                        resource: resource.clone(),
+                        location,
+                        sandbox: sandbox.to_owned(),
+                        name: name.to_owned(),
+                    });
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    pub fn path(&self) -> PathBuf {
+        self.sandbox.join(&self.name)
+    }
+
+    /// Removes it from the sandbox. Blocks.
+    pub fn release(&self) -> io::Result<()> {
+        filesystem_linux::release(&self.sandbox, &self.name)
+    }
+}
