@@ -5,6 +5,7 @@
 //! `outcomes` compares terminal statuses with the processes, and `holdings` follows the volumes of ended containers.
 
 mod checks;
+mod downloads;
 mod faults;
 mod holdings;
 mod machine;
@@ -49,6 +50,8 @@ pub struct Containerizer {
     wanted: BTreeMap<String, resources::Resources>,
     /// Each lingering container, with the launches that need one of its volumes.
     lingering: BTreeMap<String, BTreeSet<usize>>,
+    /// The volumes that each fetch writes to. A restarted agent kills the fetches.
+    downloads: BTreeMap<String, resources::Resources>,
     /// With `recovery-awaits-cleanup`, the containers that recovery waits for.
     awaited: BTreeSet<String>,
     /// For the invariants only: the executors that recovery found in no checkpoint, and when it did.

@@ -185,6 +185,7 @@ impl World {
         self.record_failed_update(number);
         self.record_process(number, &task, launch);
         self.require(self.volumes_are_free(agent, launch));
+        self.require(self.task_meets_no_download(number, launch));
         self.note(Tracing::Summary, Node::Agent(agent), || {
             format!("task {task} starts in x{number}")
         });

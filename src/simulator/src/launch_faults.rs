@@ -35,6 +35,37 @@ pub fn add_launch_faults(scenario: &mut Scenario, random: &mut Random) {
             let second = line.replacen(&format!(" {task} "), " second ", 1);
             scenario.steps.push((at + random.below(3000), second));
         }
+        2 => add_killed_download(scenario, random, line, at),
         _ => {}
+    }
+}
+
+/// A task like that of `line` is killed during a slow launch, and its volume goes to another task.
+fn add_killed_download(scenario: &mut Scenario, random: &mut Random, line: &str, at: u64) {
+    let launch = Words::new(line);
+    let [framework, agent, task] = [1, 2, 3].map(|index| launch.at(index));
+    let step = random.pick(&["fetch", "fetch", "fetch", "provision", "isolate"]);
+    let lasts = 3000 + random.below(15_000);
+
+    let line = line.replace(" volume", "");
+    let old = line.replacen(&format!(" {task} "), " old ", 1);
+    let mut steps = vec![
+        (0, format!("convert {framework} {agent}")),
+        (2000, format!("convert {framework} {agent}")),
+        (4000, format!("hang {agent} {step} for={lasts}")),
+        (4000, format!("{old} volume")),
+        (4000 + random.below(3000), format!("kill {framework} old")),
+        (
+            8000,
+            format!("launch {framework} {agent} new command volume"),
+        ),
+    ];
+    // This one keeps the executor's launch going.
+    if random.one_in(2) {
+        steps.push((4001, line.replacen(&format!(" {task} "), " other ", 1)));
+    }
+
+    for (delay, step) in steps {
+        scenario.steps.push((at + delay, step));
     }
 }

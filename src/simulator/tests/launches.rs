@@ -33,3 +33,12 @@ fn generated_seeds_find_an_agent_that_shuts_down_a_forgotten_executor() {
         "a wrong guess about an executor ends no task",
     );
 }
+
+#[test]
+fn generated_seeds_find_a_download_that_outlives_its_task() {
+    find(
+        "launches-ignore-holders",
+        &[" new command volume", " fetch for="],
+        "no download writes to the volume of another task",
+    );
+}

@@ -30,6 +30,12 @@ impl World {
             resources: self.footprint(agent, &id).volumes.to_proto(),
             ..Remains::default()
         });
+
+        // The containerizer does not list these, but the container has them until its cleanup.
+        if let Some(written) = self.containerizer(agent).downloads.get(&id).cloned() {
+            self.footprint(agent, &id).volumes = written;
+        }
+
         self.containerizer(agent)
             .lingering
             .entry(id.clone())
@@ -72,6 +78,9 @@ impl World {
             return;
         }
         let host = &mut self.agents[agent];
+        host.machine
+            .task_volumes
+            .insert(launch_of(&task.name), needed.clone());
         for (id, launches) in &mut host.containerizer.lingering {
             if host.machine.footprints[id].volumes.contains(&needed) {
                 launches.insert(launch_of(&task.name));
@@ -99,8 +108,10 @@ impl World {
                 .footprints
                 .iter()
                 .filter(|(id, _)| is_within(hung, id));
+            let download = self.agents[agent].containerizer.downloads.get(hung);
             // An update can hang after it has taken the volume away.
             *step == container_core::Step::Update
+                || download.is_some_and(|written| written.contains(needed))
                 || around.any(|(_, footprint)| footprint.volumes.contains(needed))
         })
     }

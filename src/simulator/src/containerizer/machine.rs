@@ -16,6 +16,8 @@ pub struct Machine {
     pub(super) footprints: BTreeMap<String, Footprint>,
     pub(super) faults: StepFaults,
     pub(super) outcomes: Vec<super::outcomes::Outcome>,
+    /// For the invariants only: the volumes of each launch that has some.
+    pub(super) task_volumes: BTreeMap<usize, Resources>,
 }
 
 /// What a container runs. The numbers are those of executors.

@@ -10,6 +10,11 @@ impl World {
     pub(super) fn start_step(&mut self, agent: usize, key: Key, step: Step) {
         let node = Node::Agent(agent);
         self.containerizer(agent).steps.insert((key.clone(), step));
+        self.begin_download(agent, &key.id, step);
+        if step == Step::Prepare {
+            self.give_up_unwanted(agent, &key.id);
+        }
+
         let fault = self.fault_of_step(agent, &key.id, step);
         let takes = self.usual_duration(agent, &key, step);
         let (before, after) = match self.chance(node, step as usize, 3) {
@@ -32,6 +37,14 @@ impl World {
                 world.finish_step(agent, key, step, succeeds)
             });
         });
+    }
+
+    /// A container does not mount the volumes that an earlier update has taken away.
+    fn give_up_unwanted(&mut self, agent: usize, id: &str) {
+        if let Some(wanted) = self.containerizer(agent).wanted.remove(id) {
+            let volumes = &mut self.footprint(agent, id).volumes;
+            *volumes = volumes.filter(|volume| wanted.contains_resource(volume));
+        }
     }
 
     fn usual_duration(&mut self, agent: usize, key: &Key, step: Step) -> u64 {
@@ -65,6 +78,8 @@ impl World {
         if !self.containerizer(agent).steps.remove(&(key.clone(), step)) {
             return;
         }
+        self.end_download(agent, &key.id, step);
+
         let status = match self.footprint(agent, &key.id).process {
             Process::Exited(status) => Some(status),
             _ => None,
