@@ -3,6 +3,10 @@
 //!
 //! It sends no update for that: the framework may have launched the same task ID elsewhere, and would take the update
 //! for that of the new task.
+//!
+//! The agent learns of the break from a ping. Such pings travel outside the master's link, so one
+//! from before a reregistration can arrive after it, and after new tasks. It then proves nothing,
+//! and neither would the answer to another reregistration. The following pings decide.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,6 +28,13 @@ const MESSAGE: &str = "The master gave up the task when the agent was disconnect
 /// How often re-registration checks whether the abandoned executors have exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// Longer than TCP can delay a ping.
+const PING_LIFETIME: Duration = Duration::from_mins(20);
+
+/// The master's defaults. It tells an agent only the product of the two.
+const PING_INTERVAL: Duration = Duration::from_secs(15);
+const PINGS_PER_TIMEOUT: i64 = 5;
+
 /// The executors that the master has given up.
 #[derive(Debug, Default)]
 pub(super) struct Abandoned {
@@ -34,9 +45,23 @@ pub(super) struct Abandoned {
     containers: BTreeSet<ContainerId>,
     /// Re-registration waits for them until then, so that their resources are free when they are offered.
     deadline: Time,
+    /// Until then, a ping may predate the last reregistration.
+    late_pings_until: Time,
+    /// Since when all pings have called this agent disconnected, if they may be late.
+    doubted_since: Option<Time>,
 }
 
 impl Abandoned {
+    pub(super) fn reregistered(&mut self, now: Time) {
+        self.late_pings_until = now + PING_LIFETIME;
+        self.doubted_since = None;
+    }
+
+    /// Whether the agent waits for further pings. A reregistration would change what they say.
+    pub(super) fn doubts(&self, observer: &Pid) -> bool {
+        self.doubted_since.is_some() && self.observer.as_ref() == Some(observer)
+    }
+
     pub(super) fn container_exited(&mut self, container: &ContainerId) {
         self.containers.remove(container);
     }
@@ -63,16 +88,40 @@ impl Agent {
         }
         if connected {
             self.abandoned.observer = Some(from.clone());
+            self.abandoned.doubted_since = None;
         } else if self.state == AgentState::Running
             && self.abandoned.observer.as_ref() == Some(from)
         {
-            self.abandoned.deadline = self.now + self.config.executor_shutdown_grace_period;
-            for framework in self.frameworks.clone().values() {
-                if !framework.checkpoint() && framework.state == FrameworkState::Running {
-                    self.abandon_framework(&framework.id);
-                }
-            }
+            self.abandon_unless_ping_is_late();
         }
+    }
+
+    fn abandon_unless_ping_is_late(&mut self) {
+        let frameworks = self.frameworks.values();
+        let affected: Vec<_> = frameworks
+            .filter(|one| !one.checkpoint() && one.state == FrameworkState::Running)
+            .map(|one| one.id.clone())
+            .collect();
+
+        let since = self.abandoned.doubted_since.take().unwrap_or(self.now);
+        if !affected.is_empty() && self.pings_may_be_late(since) {
+            self.note("Waiting for further pings: this one may predate the last reregistration");
+            self.abandoned.doubted_since = Some(since);
+            return;
+        }
+
+        self.abandoned.deadline = self.now + self.config.executor_shutdown_grace_period;
+        for framework in &affected {
+            self.abandon_framework(framework);
+        }
+    }
+
+    /// Late pings have waited for the same connection, so they arrive together. And a master that
+    /// is connected says so in every interval.
+    fn pings_may_be_late(&self, since: Time) -> bool {
+        let interval = Duration::from_nanos(self.ping_timeout.as_nanos() / PINGS_PER_TIMEOUT);
+        self.now < self.abandoned.late_pings_until
+            && self.now <= since + interval.min(PING_INTERVAL)
     }
 
     fn abandon_framework(&mut self, id: &FrameworkId) {

@@ -14,6 +14,14 @@ pub(super) const DEFAULT_MASTER_PING_TIMEOUT: Duration = Duration::from_secs(75)
 impl Agent {
     pub(super) fn ping(&mut self, from: &Pid, connected: bool) {
         self.abandon_if_disconnected(from, connected);
+        if !self.abandoned.doubts(from) {
+            self.reregister_if_needed(from, connected);
+        }
+        self.restart_ping_timer();
+        self.send(from, PongSlaveMessage {});
+    }
+
+    fn reregister_if_needed(&mut self, from: &Pid, connected: bool) {
         if !connected && self.state == AgentState::Running {
             self.note(
                 "Master marked the agent as disconnected but the agent considers itself registered! Forcing \
@@ -22,8 +30,6 @@ impl Agent {
             self.redetect();
         }
         self.report_again_if_needed(from);
-        self.restart_ping_timer();
-        self.send(from, PongSlaveMessage {});
     }
 
     pub(super) fn restart_ping_timer(&mut self) {

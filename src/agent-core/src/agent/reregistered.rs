@@ -46,6 +46,7 @@ impl Agent {
             }
             AgentState::Recovering => return,
         }
+        self.abandoned.reregistered(self.now);
         self.report_answered();
         self.note_possibly_forgotten_tasks();
         self.send_update_slave();
