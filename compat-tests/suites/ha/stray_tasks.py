@@ -113,6 +113,7 @@ def test_a_task_that_was_reported_lost_after_a_connection_reset_ends(daemons, pr
     framework.run("t", tmp_path / "lost")
 
     since = framework.mark()
+    proxy.losing = b"__probe__"  # Our master's attempt to resume the link fails too.
     for connection in from_master[::2]:
         with contextlib.suppress(OSError):
             connection.shutdown(socket.SHUT_RDWR)

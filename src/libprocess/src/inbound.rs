@@ -30,11 +30,12 @@ use crate::budget::{Charge, SMALL};
 use crate::decode::{self, DecodeError, Decoded, Decoder, Incoming, Limits, Sender};
 use crate::descriptors::{self, Refusals};
 use crate::http::serve::serve;
+use crate::link::is_registration;
 use crate::mailbox::Together;
 use crate::message::Message;
 use crate::node::{Behind, Delivery, NodeInner};
 use crate::outbound::PROBE;
-use crate::sessions::Member;
+use crate::sessions::{Interruption, Member};
 use crate::spare::{self, Spares};
 use crate::stream::Stream;
 use crate::upid::{Address, Upid};
@@ -107,6 +108,9 @@ async fn receive(node: &Arc<NodeInner>, stream: TcpStream, peer: SocketAddr) {
 
 struct Connection {
     node: Arc<NodeInner>,
+    /// Set by the first message. It is dropped before the stream, so that a session has ended by
+    /// the time that its sender tries to resume it.
+    member: Option<Member>,
     stream: Stream,
     peer: SocketAddr,
     buffer: BytesMut,
@@ -116,8 +120,8 @@ struct Connection {
     /// Set from a pause until all that was sent meanwhile has been read.
     behind: Option<(Behind, Position)>,
     has_delivered: bool,
-    /// Set by the first message.
-    member: Option<Member>,
+    /// The session is new, and has had no registration yet.
+    may_be_successor: bool,
     _listing: Option<crate::accepted::Listing>,
     /// The last sender whose host name was resolved.
     resolved: Option<(String, Upid)>,
@@ -135,7 +139,21 @@ impl Connection {
         let limits = Limits { max_header: node.config.max_header, max_body: node.config.max_body };
         let decoder = Decoder::new(limits);
         let (buffer, answers) = (BytesMut::new(), Answers::default());
-        Connection { node, stream, peer, buffer, decoder, answers, account: Account::new(), behind: None, has_delivered: false, member: None, _listing: None, resolved: None }
+        Connection {
+            node,
+            member: None,
+            stream,
+            peer,
+            buffer,
+            decoder,
+            answers,
+            account: Account::new(),
+            behind: None,
+            has_delivered: false,
+            may_be_successor: false,
+            _listing: None,
+            resolved: None,
+        }
     }
 
     async fn run(mut self) {
@@ -150,7 +168,16 @@ impl Connection {
                 Box::pin(serve(self.node, self.stream, self.buffer, self.peer)).await;
             }
             Ok(false) => {}
-            Err(error) => tracing::debug!("connection of {} ended: {error}", self.peer),
+            Err(error) => {
+                tracing::debug!("connection of {} ended: {error}", self.peer);
+                self.interrupt(Interruption::Failed);
+            }
+        }
+    }
+
+    fn interrupt(&mut self, interruption: Interruption) {
+        if let Some(member) = self.member.take() {
+            member.interrupt(interruption);
         }
     }
 
@@ -159,9 +186,7 @@ impl Connection {
         loop {
             match self.read_in_order().await {
                 Ok(0) => {
-                    if let Some(member) = self.member.take() {
-                        member.close();
-                    }
+                    self.interrupt(Interruption::Closed);
                     return Ok(false);
                 }
                 Ok(_) => match self.decode().await? {
@@ -185,6 +210,8 @@ impl Connection {
                         () = async { tokio::time::sleep(CAUGHT_UP).await }, if self.behind.is_some() => self.behind = None,
                         error = self.account.stalled() => {
                             tracing::warn!("closing the connection of {}: {error}", self.peer);
+                            // The sender may be in a partition, or on another connection by now.
+                            self.interrupt(Interruption::Failed);
                             return Ok(false);
                         }
                     }
@@ -310,6 +337,7 @@ impl Connection {
             let requested = if first.name == PROBE { crate::link::Position::parse(&first.body) } else { None };
             let joined = self.node.sessions.join(requested);
             greeting = (!self.decoder.may_be_proxied()).then_some(joined.1);
+            self.may_be_successor = requested != Some(joined.0.position);
             joined.0
         });
         // A probe does not wait for an old connection that is held back by a full mailbox.
@@ -377,6 +405,10 @@ impl Connection {
             Ok(message) => message,
             Err(answer) => return answer,
         };
+        if self.may_be_successor && is_registration(&message.name, &message.body) {
+            self.may_be_successor = false;
+            self.await_predecessor(message.from.address, together).await;
+        }
         // Without a budget of its own, the process's mailbox accounts for the message from now on.
         let (mut charge, budget) = (Charge::default(), self.node.own_budget(&message.to).cloned());
         if let Some(budget) = &budget {
@@ -401,6 +433,15 @@ impl Connection {
                 mailbox.deliver(message, charge).await;
                 Answer::Accepted
             }
+        }
+    }
+
+    /// Lets the exit of an earlier process at this address be reported first.
+    async fn await_predecessor(&mut self, address: Address, together: &mut Together) {
+        if let Some(verified) = self.node.outbound.verify_peer(address) {
+            together.deliver();
+            let _ = verified.await;
+            self.node.peer_connected(address);
         }
     }
 

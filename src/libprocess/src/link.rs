@@ -15,9 +15,14 @@
 //! unanswered message. If the receiver has that session, the link sends all unanswered messages again, and the receiver's
 //! [`Session`] skips those that it has delivered. A probe changes no session, so the old connection may still recover.
 //!
+//! After a reset or a close, the link [probes once](Link::interrupt) in the same way. It breaks
+//! unless the session continues.
+//!
 //! Apache Mesos and releases before 0.6 send no greeting. The [`Resend`] rules of the messages in doubt then decide.
 
+mod registration;
 mod resend;
+mod resume;
 mod session;
 #[cfg(test)]
 mod tests;
@@ -26,11 +31,14 @@ mod uptime;
 
 use std::time::Duration;
 
+pub use self::registration::is_registration;
 pub use self::resend::Resend;
+use self::resume::Resumptions;
+pub use self::resume::{CONNECT_TIMEOUT, NotResumed, PROBE_TIMEOUT};
 pub use self::session::{Greeting, Position, Session};
 pub use self::unanswered::Sent;
 use self::unanswered::Unanswered;
-pub(crate) use self::uptime::metrics_show_successor;
+pub(crate) use self::uptime::{metrics_are_locked, metrics_show_successor};
 
 /// How often [`Link::check`] is called while messages are unanswered.
 pub const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -78,6 +86,14 @@ pub struct Reply {
     pub greeting: Option<Greeting>,
     /// Whether all linked processes accepted theirs.
     pub accepted: bool,
+}
+
+impl Reply {
+    fn continues_session(&self) -> bool {
+        self.position
+            .zip(self.greeting)
+            .is_some_and(|(position, greeting)| position.session == greeting.session)
+    }
 }
 
 /// The link is broken, and all its messages must be dropped.
@@ -138,6 +154,7 @@ pub struct Link {
     is_probing: bool,
     /// Whether there was a registration since the last answer.
     is_renewed: bool,
+    resumptions: Resumptions,
 }
 
 impl Link {
@@ -154,6 +171,7 @@ impl Link {
             first_probe_delay: ATTEMPT_INTERVAL,
             is_probing: false,
             is_renewed: false,
+            resumptions: Resumptions::default(),
         }
     }
 
@@ -163,7 +181,12 @@ impl Link {
 
     /// Messages that stay in the queue are not in doubt.
     pub fn may_write(&self) -> bool {
-        self.stall.is_none() && !self.is_identifying
+        self.stall.is_none() && !self.is_identifying && !self.resumptions.is_pending
+    }
+
+    /// Whether a probe could tell the peer from a successor.
+    pub fn knows_peer(&self) -> bool {
+        matches!(self.peer, Peer::Known { .. })
     }
 
     /// Whether to probe although the peer is no longer linked. A process at its address wants to register, and the greeting
@@ -211,6 +234,7 @@ impl Link {
         }
         self.is_identifying = false;
         self.is_renewed = false;
+        self.resumptions = Resumptions::default();
         self.first_probe_delay = ATTEMPT_INTERVAL;
         if self.unanswered.is_empty() {
             self.stall = None;
@@ -282,26 +306,13 @@ impl Link {
         else {
             return Ok(None);
         };
-        match (reply.greeting, self.peer) {
-            (Some(greeting), _) => self.identify(greeting, reply.sent_at)?,
-            // A refusal could come from a proxy.
-            (None, Peer::Known { .. }) if reply.accepted => return Err(OtherProcess),
-            (None, _) => {}
-        }
+        self.verify_peer(reply)?;
         if !reply.accepted {
             return Ok(None);
         }
-        if let (Some(position), Some(greeting)) = (reply.position, reply.greeting)
-            && position.session == greeting.session
-        {
-            self.stall = None;
+        if reply.continues_session() {
             self.first_probe_delay = MAX_PROBE_DELAY.min(self.first_probe_delay * 2);
-            let messages = self.unanswered.retain(|_| true);
-            return Ok(Some(Replacement {
-                messages,
-                watch_old_socket: false,
-                report_loss: false,
-            }));
+            return Ok(Some(self.continue_session()));
         }
 
         let (since, earlier_timeouts) = reachable.unwrap_or((now, tcp.timeouts));
@@ -319,6 +330,25 @@ impl Link {
             return Ok(None);
         }
         Ok(Some(self.replace_by_rules(reply.greeting)))
+    }
+
+    /// Checks which process has answered on a new connection.
+    pub fn verify_peer(&self, reply: Reply) -> Result<(), OtherProcess> {
+        match (reply.greeting, self.peer) {
+            (Some(greeting), _) => self.identify(greeting, reply.sent_at),
+            // A refusal could come from a proxy.
+            (None, Peer::Known { .. }) if reply.accepted => Err(OtherProcess),
+            (None, _) => Ok(()),
+        }
+    }
+
+    fn continue_session(&mut self) -> Replacement {
+        self.stall = None;
+        Replacement {
+            messages: self.unanswered.retain(|_| true),
+            watch_old_socket: false,
+            report_loss: false,
+        }
     }
 
     /// Checks the greeting that answered a probe.

@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::{Notify, Semaphore, oneshot};
 
 use self::batch::Batch;
 use crate::node::{LinkMode, NodeInner};
@@ -92,9 +92,18 @@ struct Queue {
     flushed: bool,
     /// Whether something was dropped since the queue was last empty.
     dropping: bool,
+    /// See [`crate::link::Link::knows_peer`].
+    knows_peer: bool,
+    /// Each holds a registration back until it is dropped. See [`Outbound::verify_peer`].
+    registrations: Vec<oneshot::Sender<()>>,
 }
 
 impl Queue {
+    fn forget_peer(&mut self) {
+        self.knows_peer = false;
+        self.registrations.clear();
+    }
+
     fn bytes(&self) -> usize {
         self.waiting.bytes + self.writing
     }
@@ -163,6 +172,22 @@ impl Outbound {
                 fresh.request(|fresh| fresh.waiting = std::mem::take(&mut old.waiting));
             });
         }
+    }
+
+    /// Probes which process has this address, if there is a link that could tell. The receiver
+    /// completes after that, and after the exit of an earlier process has been reported.
+    pub(crate) fn verify_peer(&self, address: Address) -> Option<oneshot::Receiver<()>> {
+        let peers = lock(&self.peers);
+        let socket = peers.get(&address)?.persistent.as_ref()?;
+        let mut queue = lock(&socket.queue);
+        if !queue.knows_peer {
+            return None;
+        }
+
+        let (sender, receiver) = oneshot::channel();
+        queue.registrations.push(sender);
+        socket.wake.notify_one();
+        Some(receiver)
     }
 
     pub(crate) fn renew(&self, to: &Upid) {
@@ -332,6 +357,9 @@ impl Outbound {
         }
         self.idle.notify_waiters();
         report_exits(node, links);
+
+        // A successor's registration must follow the exits.
+        drop(dropped.registrations);
     }
 }
 

@@ -9,17 +9,28 @@ use tokio::sync::OwnedMutexGuard;
 
 use crate::link::{Greeting, Position, Session};
 
-/// Sessions that are remembered after their connection has failed. The sender may not have noticed, and can continue them.
+/// Sessions that are remembered for each kind of [`Interruption`], so that their senders can
+/// continue them.
 const MAX_INTERRUPTED: usize = 16_384;
+
+/// How a connection has ended although this node did not mean to break its link.
+#[derive(Clone, Copy)]
+pub(crate) enum Interruption {
+    Failed,
+    /// By the sender, or by a proxy. Every temporary socket ends like this, so these sessions are
+    /// counted apart.
+    Closed,
+}
 
 type Shared = Arc<tokio::sync::Mutex<Session>>;
 
 #[derive(Default)]
 struct Table {
-    /// With the number of its connections and its entries in `interrupted`.
+    /// With the number of its connections and its entries in `failed` and `closed`.
     sessions: HashMap<u64, (Shared, usize)>,
     /// Oldest first.
-    interrupted: VecDeque<u64>,
+    failed: VecDeque<u64>,
+    closed: VecDeque<u64>,
     created: u64,
 }
 
@@ -78,7 +89,7 @@ impl Sessions {
             sessions: Arc::clone(self),
             session: Arc::clone(session),
             position,
-            closed_by_sender: false,
+            interruption: None,
         };
         // The monotonic clock stops while a machine is suspended, and too short an uptime breaks links.
         let wall_clock_age = self.started_by_wall_clock.elapsed().unwrap_or_default();
@@ -91,12 +102,12 @@ impl Sessions {
     }
 }
 
-/// One connection of a session.
+/// One connection of a session. Dropping it ends the session, which breaks the sender's link.
 pub(crate) struct Member {
     sessions: Arc<Sessions>,
     session: Shared,
     pub(crate) position: Position,
-    closed_by_sender: bool,
+    interruption: Option<Interruption>,
 }
 
 impl Member {
@@ -109,21 +120,27 @@ impl Member {
         }
     }
 
-    /// The sender has closed the connection.
-    pub(crate) fn close(mut self) {
-        self.closed_by_sender = true;
+    /// Leaves the session for another connection to continue.
+    pub(crate) fn interrupt(mut self, interruption: Interruption) {
+        self.interruption = Some(interruption);
     }
 }
 
 impl Drop for Member {
     fn drop(&mut self) {
         let mut table = self.sessions.table();
-        if self.closed_by_sender {
-            return table.release(self.position.session);
-        }
-        table.interrupted.push_back(self.position.session);
-        if table.interrupted.len() > MAX_INTERRUPTED
-            && let Some(oldest) = table.interrupted.pop_front()
+        let Some(interruption) = self.interruption else {
+            table.sessions.remove(&self.position.session);
+            return;
+        };
+
+        let interrupted = match interruption {
+            Interruption::Failed => &mut table.failed,
+            Interruption::Closed => &mut table.closed,
+        };
+        interrupted.push_back(self.position.session);
+        if interrupted.len() > MAX_INTERRUPTED
+            && let Some(oldest) = interrupted.pop_front()
         {
             table.release(oldest);
         }
@@ -146,14 +163,21 @@ mod tests {
     fn ended_connections_take_bounded_memory_and_never_displace_an_open_one() {
         let sessions = Sessions::new();
         let (open, _) = sessions.join(None);
-        sessions.join(None).0.close();
+        drop(sessions.join(None));
         assert_eq!(sessions.table().sessions.len(), 1);
-        let interrupted = sessions.join(None).0.position;
-        assert_eq!(sessions.join(Some(interrupted)).0.position, interrupted);
+
+        let (member, _) = sessions.join(None);
+        let interrupted = member.position;
+        member.interrupt(Interruption::Failed);
         for _ in 0..2 * MAX_INTERRUPTED {
-            sessions.join(None);
+            sessions.join(None).0.interrupt(Interruption::Closed);
         }
-        assert_eq!(sessions.table().sessions.len(), MAX_INTERRUPTED + 1);
+        assert!(sessions.table().sessions.contains_key(&interrupted.session));
+
+        for _ in 0..2 * MAX_INTERRUPTED {
+            sessions.join(None).0.interrupt(Interruption::Failed);
+        }
+        assert_eq!(sessions.table().sessions.len(), 2 * MAX_INTERRUPTED + 1);
         assert_eq!(sessions.join(Some(open.position)).0.position, open.position);
         assert_ne!(sessions.join(Some(interrupted)).0.position, interrupted);
     }

@@ -165,7 +165,7 @@ impl World {
     fn send_step(&mut self, from: Node, to: Node, deliver: impl Fn(&mut World) + 'static) {
         let name = "mesos.internal.AuthenticationStepMessage";
         let rule = libprocess::link::Resend::of("", name, &[]);
-        self.send_on_link((from, to), name.to_owned(), rule, Box::new(deliver));
+        self.send_on_link((from, to), name.to_owned(), rule, false, Box::new(deliver));
     }
 
     fn ask_client(&mut self, session: Session, remaining: u8) {

@@ -99,16 +99,16 @@ impl World {
     /// `reset`, `partition` or `delay`.
     pub fn connection_fault(&mut self, step: &Words, from: Node, to: Node) {
         let lasts = self.duration_of(step);
-        if step.key("after").is_none() {
+        if step.at(0) != "reset" {
             let delay = step.number("by").unwrap_or(0) * MILLISECOND;
             self.record_connection_fault(from, to, lasts + delay);
         }
         match (step.at(0), step.number("after")) {
-            ("reset", Some(packets)) => self.connection(from, to).reset_after = Some(packets),
-            ("reset", None) => {
-                self.count("reset");
-                self.reset(from, to);
+            ("reset", Some(packets)) => {
+                let breaks = step.has("break");
+                self.connection(from, to).plan_reset(packets, breaks);
             }
+            ("reset", None) => self.inject_reset(from, to, step.has("break")),
             ("partition", _) => {
                 self.count("one-way partition");
                 self.block(from, to, lasts, step.has("reset"));

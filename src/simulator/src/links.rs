@@ -4,7 +4,9 @@
 
 mod checks;
 mod faults;
+mod resets;
 mod stalls;
+mod temporary;
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -16,21 +18,26 @@ use libprocess::link::{Greeting, Link, Position, Resend, Sent, Session};
 use self::checks::Deliveries;
 use self::faults::Firewall;
 pub use self::faults::add_link_faults;
+use self::resets::Resumption;
+pub use self::temporary::SlowSocket;
 use crate::Tracing;
 use crate::world::{Node, SECOND, World};
 
 /// The sender and the receiver.
 type Ends = (Node, Node);
 
+type Deliver = Box<dyn Fn(&mut World)>;
+
 /// A message, which can be written more than once.
 struct Envelope {
     name: String,
     rule: Resend,
+    is_registration: bool,
     /// Counts the link's messages from 1, for the invariants only.
     serial: u64,
     queued_at: u64,
     deliveries: Rc<Deliveries>,
-    deliver: Box<dyn Fn(&mut World)>,
+    deliver: Deliver,
 }
 
 /// One TCP connection.
@@ -46,6 +53,8 @@ pub struct Socket {
     session: Rc<RefCell<Session>>,
     /// The receiver's count.
     position: Cell<Position>,
+    /// The session is new, and has had no registration yet.
+    may_be_successor: Cell<bool>,
 }
 
 /// A sender's state for one peer, until the link breaks or is reset.
@@ -66,6 +75,10 @@ struct Open {
     copies: VecDeque<Rc<Envelope>>,
     replaced: Vec<Rc<Socket>>,
     is_checking: bool,
+    /// Set while the socket has ended and has no replacement yet.
+    resumption: Option<Resumption>,
+    /// Whether an answer has named the session, for the invariants only.
+    was_greeted: bool,
 }
 
 impl Open {
@@ -87,7 +100,7 @@ impl World {
     /// The link, if it still writes to this socket.
     fn link_on(&mut self, ends: Ends, socket: &Rc<Socket>) -> Option<&mut Open> {
         self.open_link(ends)
-            .filter(|open| Rc::ptr_eq(&open.socket, socket))
+            .filter(|open| open.resumption.is_none() && Rc::ptr_eq(&open.socket, socket))
     }
 
     pub fn is_in_use(&mut self, ends: Ends, socket: &Rc<Socket>) -> bool {
@@ -104,7 +117,8 @@ impl World {
             self.connection(ends.0, ends.1).sender = Some(sender);
             self.try_to_connect(ends, self.now);
         }
-        self.open_link(ends).map(|open| open.socket.clone())
+        let open = self.open_link(ends)?;
+        open.resumption.is_none().then(|| open.socket.clone())
     }
 
     fn try_to_connect(&mut self, ends: Ends, dialed_at: u64) {
@@ -135,6 +149,8 @@ impl World {
             copies: VecDeque::new(),
             replaced: Vec::new(),
             is_checking: false,
+            resumption: None,
+            was_greeted: false,
         });
         if is_identifying {
             self.write_to(ends, &socket, None);
@@ -170,6 +186,7 @@ impl World {
             answered_at: Cell::new(self.now),
             session,
             position: Cell::new(position),
+            may_be_successor: Cell::new(continued.is_none()),
         })
     }
 
@@ -191,8 +208,13 @@ impl World {
         ends: Ends,
         name: String,
         rule: Resend,
-        deliver: Box<dyn Fn(&mut World)>,
+        is_registration: bool,
+        deliver: Deliver,
     ) {
+        let Some(deliver) = self.hold_if_unlinked(ends, deliver) else {
+            return;
+        };
+
         self.dial(ends);
         let queued_at = self.now;
         let sender = self.sender(ends).expect("it has dialed");
@@ -200,6 +222,7 @@ impl World {
         sender.waiting.push(Rc::new(Envelope {
             name,
             rule,
+            is_registration,
             serial: sender.queued,
             queued_at,
             deliveries: sender.deliveries.clone(),
@@ -255,6 +278,9 @@ impl World {
         socket.position.set(position);
         if is_new || self.repeats_by_defect(envelope) {
             self.check_delivery(ends, socket, envelope);
+            if envelope.is_registration {
+                self.await_predecessor(ends, socket);
+            }
             (envelope.deliver)(self);
         } else {
             self.count("copy of a message skipped");
@@ -271,6 +297,7 @@ impl World {
         let Some(open) = self.link_on(ends, socket) else {
             return;
         };
+        open.was_greeted |= greeting.is_some();
         if open.link.answered(greeting).is_err() {
             return self.meet_other_process(ends);
         }

@@ -8,10 +8,10 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use libprocess::link::Resend;
+use libprocess::link::{Resend, is_registration};
 
 use crate::Tracing;
-use crate::links::{Sender, Socket};
+use crate::links::{Sender, SlowSocket, Socket};
 use crate::world::{Action, MILLISECOND, Node, World};
 
 /// Who is told when a connection breaks.
@@ -42,6 +42,16 @@ pub struct Connection {
     pub delay: (u64, u64),
     /// A planned reset: the number of packets that still arrive.
     pub reset_after: Option<u64>,
+    /// Whether the attempt to resume after that reset is refused.
+    reset_breaks: bool,
+    pub slow_socket: Option<SlowSocket>,
+}
+
+impl Connection {
+    pub fn plan_reset(&mut self, packets: u64, breaks: bool) {
+        self.reset_after = Some(packets);
+        self.reset_breaks = breaks;
+    }
 }
 
 /// A libprocess message.
@@ -146,15 +156,14 @@ impl World {
             .take_if(|count| *count == 0)
             .is_some()
         {
-            self.count("reset");
-            self.record_connection_fault(from, to, 0);
-            return self.reset(from, to);
+            let breaks = connection.reset_breaks;
+            return self.inject_reset(from, to, breaks);
         }
         if is_for_predecessor || connection.peer.is_some_and(|life| life != receiver.life) {
-            return self.reset_stale(from, to);
+            return self.end_connection((from, to), Self::reset_stale);
         }
         if !receiver.up {
-            return self.reset(from, to);
+            return self.end_connection((from, to), Self::reset);
         }
         connection.reset_after = connection.reset_after.map(|count| count - 1);
         connection.peer = (!connection.links.is_empty()).then_some(receiver.life);
@@ -173,8 +182,13 @@ impl World {
 
     /// Drops the packets of a replaced socket.
     pub fn switch_socket(&mut self, from: Node, to: Node, old: &Rc<Socket>, fresh: &Socket) {
+        self.drop_packets(from, to, old);
+        self.connection(from, to).peer = Some(fresh.accepted_by);
+    }
+
+    pub fn drop_packets(&mut self, from: Node, to: Node, old: &Rc<Socket>) {
         let connection = self.connection(from, to);
-        connection.peer = Some(fresh.accepted_by);
+        connection.peer = None;
         connection.packets.retain(|(_, socket, _)| {
             socket
                 .as_ref()
@@ -194,6 +208,7 @@ impl World {
         let to = node_of(&message.to);
         let sender = message.from.split('@').next().unwrap_or_default();
         let rule = Resend::of(sender, &message.name, &message.body);
+        let registers = is_registration(&message.name, &message.body);
         let name = message.name.clone();
         let arrive = move |world: &mut World| {
             if !message.name.ends_with("ngSlaveMessage") {
@@ -211,7 +226,7 @@ impl World {
         };
         match (from, to) {
             (Node::Executor(_), _) | (_, Node::Executor(_)) => self.after(to, MILLISECOND, arrive),
-            _ => self.send_on_link((from, to), name, rule, Box::new(arrive)),
+            _ => self.send_on_link((from, to), name, rule, registers, Box::new(arrive)),
         }
     }
 
@@ -242,6 +257,9 @@ impl World {
         let connection = self.connection(from, node_of(&pid));
         if connection.links.remove(&Link::Process(pid.clone())) {
             connection.links.insert(Link::Released(pid));
+        }
+        if reset {
+            connection.slow_socket = None;
         }
         if reset && is_pending {
             connection.sender = None;
@@ -320,6 +338,7 @@ impl World {
             let outgoing = self.connection(node, peer);
             outgoing.links.clear();
             outgoing.sender = None;
+            outgoing.slow_socket = None;
             outgoing.ignores_refusals = false;
             outgoing.peer = None;
             if power_cut {
@@ -327,7 +346,7 @@ impl World {
             } else if let Some(life) = self.connection(peer, node).peer {
                 self.transmit(node, peer, move |world| {
                     if world.connection(peer, node).peer == Some(life) {
-                        world.reset(peer, node);
+                        world.end_connection((peer, node), Self::reset);
                     }
                 });
             }

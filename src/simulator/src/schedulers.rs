@@ -116,6 +116,7 @@ impl World {
             }
             match effect {
                 driver::Effect::Send(to, message) | driver::Effect::SendIfRunning(to, message) => {
+                    self.restore_link(node, &to);
                     self.send(
                         node,
                         Message {
@@ -155,6 +156,17 @@ impl World {
                 }
                 _ => {}
             }
+        }
+    }
+
+    /// A driver links to its leader before each message.
+    fn restore_link(&mut self, node: Node, to: &libprocess::Upid) {
+        let scheduler = &self.framework(node).scheduler;
+        let is_leader = matches!(scheduler, Scheduler::Driver { core, .. } if core.is_leader(to));
+
+        let master = node_of(&to.to_string());
+        if is_leader && self.connection(node, master).links.is_empty() {
+            self.link(node, master, Link::Process(to.to_string()));
         }
     }
 

@@ -21,6 +21,10 @@ pub const COUNTED: &[&str] = &[
     "reused address",
     "forgotten connection",
     "replaced connection",
+    "resumed session",
+    "reset of a keepalive probe",
+    "message overtaken by a link",
+    "exit before a registration",
     "copy of a message skipped",
     "other process at a peer's address",
     "write to a full disk (master)",
@@ -137,6 +141,8 @@ impl World {
             ("reset" | "partition" | "delay", _) => {
                 self.connection_fault(&step, node, self.node(step.at(2)))
             }
+            ("flush-nat", _) => self.flush_nat((node, self.node(step.at(2)))),
+            ("slow-dial", _) => self.slow_dial(&step, (node, self.node(step.at(2)))),
             ("forget", _) => self.forget_connection(&step, (node, self.node(step.at(2)))),
             ("isolate" | "pause" | "crash" | "reboot" | "replace" | "full-disk" | "expire", _) => {
                 self.node_fault(&step, node)

@@ -110,3 +110,67 @@ fn a_new_agent_does_not_inherit_the_id_of_a_delayed_reregistration() {
          65669 partition a2 leader for=20000",
     );
 }
+
+#[test]
+fn resets_between_living_processes_lose_no_call_and_end_no_task() {
+    for ends in ["leader a0", "a0 leader", "leader f0", "f0 leader"] {
+        for when in ["", "after=0", "after=1"] {
+            let outcome = passing(&format!(
+                "cluster auth
+                 {SERVICE}
+                 9000 reset {ends} {when}
+                 9001 launch f0 a0 t1 command
+                 40000 reconcile f0"
+            ));
+            assert_eq!(outcome.counts["resumed session"], 1, "{ends} {when}");
+            assert_eq!(outcome.counts["command task"], 3, "{ends} {when}");
+            assert!(!outcome.counts.contains_key("TASK_LOST"), "{ends} {when}");
+        }
+    }
+}
+
+#[test]
+fn a_reset_breaks_a_link_that_cannot_be_resumed() {
+    for (peers, refusal) in [("anonymous", ""), ("", "break")] {
+        let text = format!("cluster {peers}\n{SERVICE}\n9000 reset leader a0 {refusal}");
+        assert!(passing(&text).counts.contains_key("TASK_LOST"), "{text}");
+    }
+}
+
+#[test]
+fn a_call_arrives_after_a_gateway_has_reset_a_keepalive_probe() {
+    let outcome = passing(
+        "cluster agents=1
+         framework f0 v0 role=a think=60000
+         9000 flush-nat f0 leader
+         20000 reconcile f0",
+    );
+    assert_eq!(outcome.counts["reset of a keepalive probe"], 1);
+    assert_eq!(outcome.counts["resumed session"], 1);
+}
+
+#[test]
+fn pings_that_a_reregistration_has_overtaken_end_no_task() {
+    let outcome = passing(&format!(
+        "cluster anonymous
+         {SERVICE}
+         9000 slow-dial leader a0 for=25000
+         9001 crash a0 for=8000
+         22000 launch f0 a0 t1 command"
+    ));
+    assert!(outcome.counts["message overtaken by a link"] > 0);
+    assert_eq!(outcome.counts["command task"], 3);
+}
+
+#[test]
+fn the_exit_of_a_rebooted_process_precedes_the_registration_of_its_successor() {
+    for peer in ["a0", "f0"] {
+        let outcome = passing(&format!(
+            "cluster agents=1
+             framework f0 v0 role=a think=60000 failover=100
+             9000 forget leader {peer}
+             9001 reboot {peer} for=10"
+        ));
+        assert_eq!(outcome.counts["exit before a registration"], 1, "{peer}");
+    }
+}

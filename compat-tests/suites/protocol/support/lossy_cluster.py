@@ -50,6 +50,12 @@ def forget_connections(source: Any, to: Any) -> None:
         block(to.machine, source.machine, f"--dport {port} -j DROP")
 
 
+def reset_connections(source: Any, to: Any) -> None:
+    """A firewall answers the next packet of each present connection with a reset."""
+    for port in eventually(lambda: connections(source, to), what="a connection"):
+        block(source.machine, to.machine, f"--sport {port} -j REJECT --reject-with tcp-reset")
+
+
 def drop_answers(source: Any, to: Any) -> None:
     """The messages on the present connections arrive, which their sender cannot know."""
     for port in eventually(lambda: connections(source, to), what="a connection"):

@@ -216,3 +216,40 @@ fn replacements_back_off_until_a_message_is_answered() {
         assert_eq!(next_probe, Some(now));
     }
 }
+
+fn resume(link: &mut Link, second: u8, greeting: Greeting) -> Result<Replacement, NotResumed> {
+    assert!(link.interrupt(at(second)).is_some() && !link.may_write());
+    link.resume(at(second), Some(reply(link, second, Some(greeting))))
+}
+
+#[test]
+fn only_the_same_session_of_the_same_process_is_resumed() {
+    let closed = Greeting {
+        session: 11,
+        ..OURS
+    };
+    for (greeting, expected) in [
+        (OURS, Ok(vec![(1, true)])),
+        (closed, Err(NotResumed::NoSession)),
+        (SUCCESSOR, Err(OtherProcess.into())),
+    ] {
+        let mut link = stalled(Some(OURS), &[Resend::Never]);
+        let resumed = resume(&mut link, 2, greeting);
+        assert_eq!(resumed.map(|replacement| replacement.messages), expected);
+    }
+    assert_eq!(stalled(None, &[]).interrupt(at(2)), None);
+}
+
+#[test]
+fn an_idle_link_survives_any_number_of_resets_but_a_message_that_always_draws_one_breaks_it() {
+    let mut link = stalled(Some(OURS), &[]);
+    for second in 2..100 {
+        resume(&mut link, second, OURS).unwrap();
+    }
+
+    write(&mut link, &[Resend::Never]);
+    for attempt in 0..resume::MAX_FRUITLESS {
+        resume(&mut link, 100 + attempt, OURS).unwrap();
+    }
+    assert_eq!(link.interrupt(at(200)), None);
+}

@@ -14,6 +14,13 @@ pub(crate) fn metrics_show_successor(response: &[u8], waited: Duration) -> bool 
     uptime_in(response).is_some_and(|uptime| started_within(uptime, waited))
 }
 
+/// Whether the peer refuses to tell its uptime. A reset then breaks the link, as in Apache Mesos,
+/// or the tasks of every rebooted machine in such a cluster would seem to run on.
+pub(crate) fn metrics_are_locked(response: &[u8]) -> bool {
+    let status = response.split(u8::is_ascii_whitespace).nth(1);
+    response.starts_with(b"HTTP/") && matches!(status, Some(b"401" | b"403"))
+}
+
 fn uptime_in(response: &[u8]) -> Option<Duration> {
     let text = String::from_utf8_lossy(response).replace("\\/", "/");
     let keys = ["\"slave/uptime_secs\":", "\"master/uptime_secs\":"];
@@ -44,6 +51,15 @@ mod tests {
                 expected,
                 "{response}"
             );
+        }
+    }
+
+    #[test]
+    fn only_the_statuses_401_and_403_show_locked_metrics() {
+        assert!(metrics_are_locked(b"HTTP/1.1 401 Unauthorized\r\n"));
+        assert!(metrics_are_locked(b"HTTP/1.0 403\r\n"));
+        for other in ["", "HTTP/1.1 404 x", "HTTP/1.1 200 OK\r\n\r\n 401", "x 401"] {
+            assert!(!metrics_are_locked(other.as_bytes()), "{other}");
         }
     }
 

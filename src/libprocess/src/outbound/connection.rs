@@ -1,10 +1,13 @@
 //! The task of a [`Socket`]: it opens, writes, watches and replaces the TCP connection.
 //!
 //! ```text
-//! dialing --> open --(reset)--> closed --(a message)--> dialing        an error or a close by the peer ends the socket
+//! dialing --> open --(reset)--> closed --(a message)--> dialing
+//!             |  ^
+//!             v  |
+//!           resuming --> ended        after an error, or a close by the peer
 //! ```
 //!
-//! While it is open, a [`Link`] decides when to write, probe and replace.
+//! While it is open, a [`Link`] decides when to write, probe, replace and resume.
 
 use std::collections::VecDeque;
 use std::future::{pending, poll_fn};
@@ -24,7 +27,7 @@ use super::dial::{self, Probed};
 use super::replaced::Replaced;
 use super::responses::Responses;
 use super::{PROBE, Reset, Socket, lock};
-use crate::link::{CHECK_INTERVAL, Check, Link, Tcp};
+use crate::link::{CHECK_INTERVAL, Check, Link, OtherProcess, Replacement, Tcp};
 use crate::node::NodeInner;
 use crate::stream::Stream;
 use crate::tcp::{self, Progress};
@@ -55,7 +58,15 @@ pub(super) async fn run(
         // Boxed, so that established connections do not keep the memory.
         if let Some(stream) = Box::pin(open(node, address, socket, was_reset)).await? {
             let mut connection = Connection::new(node, stream, dialed_at);
-            if connection.serve(node, address, socket).await? == End::Finished {
+            let end = loop {
+                match connection.serve(node, address, socket).await {
+                    Ok(end) => break end,
+                    Err(cause) => Box::pin(connection.resume(node, address, socket, cause)).await?,
+                }
+            };
+
+            lock(&socket.queue).forget_peer();
+            if end == End::Finished {
                 return Box::pin(connection.finish()).await;
             }
             tcp::reset_on_close(connection.stream.socket());
@@ -148,10 +159,14 @@ impl Connection {
         socket: &Arc<Socket>,
     ) -> io::Result<End> {
         let mut attempt = None;
+        let mut verification: Option<Attempt> = None;
         let mut next_check = None;
         loop {
             if let Some(end) = self.follow_queue(socket) {
                 return Ok(end);
+            }
+            if verification.is_none() && !lock(&socket.queue).registrations.is_empty() {
+                verification = Some(Box::pin(dial::probe_once(Arc::clone(node), address, None)));
             }
             self.copies.keep_last(self.link.kept_size());
             if (socket.persistent && self.is_writing()) || self.link.is_identifying() {
@@ -189,14 +204,58 @@ impl Connection {
                     }
                     self.follow_probe(node, address, socket, probed)?;
                 }
+                probed = outcome(&mut verification) => {
+                    verification = None;
+                    if let Some(probed) = probed {
+                        self.link.verify_peer(probed.reply).map_err(io::Error::other)?;
+                    }
+                    lock(&socket.queue).registrations.clear();
+                }
                 () = socket.wake.notified() => {}
             }
         }
     }
 
+    /// Continues the session on a new connection, or fails with the reason why the link is broken.
+    async fn resume(
+        &mut self,
+        node: &Arc<NodeInner>,
+        address: Address,
+        socket: &Socket,
+        cause: io::Error,
+    ) -> io::Result<()> {
+        let inner = cause.get_ref();
+        let is_successor = inner.is_some_and(|inner| inner.is::<OtherProcess>());
+        if is_successor || lock(&socket.queue).superseded.is_some() {
+            return Err(cause);
+        }
+        let Some(position) = self.link.interrupt(node.sessions.uptime()) else {
+            return Err(cause);
+        };
+
+        {
+            let mut queue = lock(&socket.queue);
+            queue.knows_peer = true;
+            // A program that is about to exit waits for these messages.
+            queue.writing = self.link.kept_size();
+        }
+        let probed = dial::probe_once(Arc::clone(node), address, Some(position)).await;
+
+        let reply = probed.as_ref().map(|probed| probed.reply);
+        let decision = self.link.resume(node.sessions.uptime(), reply);
+        let replacement =
+            decision.map_err(|why| io::Error::new(cause.kind(), format!("{cause}, and {why}")))?;
+        if let Some(probed) = probed {
+            tracing::info!("Resumed the link to {address} on a new connection: {cause}");
+            self.switch(node, address, socket, probed, &replacement);
+        }
+        Ok(())
+    }
+
     /// Carries out the queue's requests, and takes its messages if they can be written.
     fn follow_queue(&mut self, socket: &Socket) -> Option<End> {
         let mut queue = lock(&socket.queue);
+        queue.knows_peer = self.link.knows_peer();
         if let Some(reset) = queue.reset.take()
             && (reset == Reset::Always || self.is_writing() || self.tcp().is_pending)
         {
@@ -237,6 +296,18 @@ impl Connection {
             return Ok(());
         };
         tracing::info!("Replacing the stalled connection to {address}");
+        self.switch(node, address, socket, probed, &replacement);
+        Ok(())
+    }
+
+    fn switch(
+        &mut self,
+        node: &Arc<NodeInner>,
+        address: Address,
+        socket: &Socket,
+        probed: Probed,
+        replacement: &Replacement,
+    ) {
         let old = std::mem::replace(&mut self.stream, probed.stream);
         tcp::reset_on_close(old.socket());
         if replacement.watch_old_socket {
@@ -251,7 +322,6 @@ impl Connection {
         if replacement.report_loss {
             node.outbound.report_loss(node, address);
         }
-        Ok(())
     }
 
     /// Ready with the number of bytes that were written, or with 0 when the last answer has arrived.

@@ -3,6 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::os::fd::AsFd as _;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -12,7 +13,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::PROBE;
 use super::responses::Responses;
-use crate::link::{ATTEMPT_INTERVAL, Position, Reply};
+use crate::link::{ATTEMPT_INTERVAL, CONNECT_TIMEOUT, PROBE_TIMEOUT, Position, Reply};
 use crate::node::NodeInner;
 use crate::stream::Stream;
 use crate::upid::{Address, Upid};
@@ -20,9 +21,6 @@ use crate::{descriptors, encode};
 
 /// The kernel repeats its SYN after a second, so attempts of this length send one every second.
 const ATTEMPT: Duration = Duration::from_secs(2);
-
-/// For the TLS handshake of a replacement and the answers to its probes.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Longer than the kernel retransmits on an established connection.
 const REDIAL_TIMEOUT: Duration = Duration::from_secs(20 * 60);
@@ -98,15 +96,41 @@ pub(super) async fn probe(
     position: Option<Position>,
     even_if_removed: bool,
 ) -> Option<Probed> {
-    let mut processes = node.outbound.linked_processes(address);
+    let processes = node.outbound.linked_processes(address);
+    if processes.is_empty() && !even_if_removed {
+        return None;
+    }
+
+    let socket = attempt(node, address).await?;
+    exchange_probes(node, socket, address, position, processes).await
+}
+
+/// Like [`probe`], for a decision that cannot wait or be repeated. It is not queued behind the
+/// attempts to reach silent peers.
+pub(super) async fn probe_once(
+    node: Arc<NodeInner>,
+    address: Address,
+    position: Option<Position>,
+) -> Option<Probed> {
+    let connecting = TcpStream::connect(SocketAddr::from(address));
+    let socket = timeout(CONNECT_TIMEOUT, connecting).await.ok()?.ok()?;
+
+    let processes = node.outbound.linked_processes(address);
+    exchange_probes(&node, socket, address, position, processes).await
+}
+
+async fn exchange_probes(
+    node: &NodeInner,
+    socket: TcpStream,
+    address: Address,
+    position: Option<Position>,
+    mut processes: Vec<String>,
+) -> Option<Probed> {
     let is_removed = processes.is_empty();
     if is_removed {
-        if !even_if_removed {
-            return None;
-        }
         processes.push(PROBE.to_owned());
     }
-    let socket = attempt(node, address).await?;
+
     let exchange = async {
         let mut stream = establish(node, socket, address).await.ok()?;
         let mut bytes = BytesMut::new();

@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadBuf};
 use tokio::time::{sleep, timeout};
 
 use super::dial;
-use crate::link::{OtherProcess, metrics_show_successor};
+use crate::link::{OtherProcess, metrics_are_locked, metrics_show_successor};
 use crate::node::NodeInner;
 use crate::stream::Stream;
 use crate::upid::Address;
@@ -79,6 +79,13 @@ async fn is_successor(node: &NodeInner, address: Address, alive_at: Duration) ->
         // An incomplete response can still have the uptime.
         let _ = timeout(METRICS_TIMEOUT, read_metrics(node, address, &mut response)).await;
         if metrics_show_successor(&response, waited) {
+            return true;
+        }
+        if metrics_are_locked(&response) {
+            tracing::info!(
+                "Assuming that {address} has restarted: its replaced connection was reset, \
+                 and it denies access to its uptime"
+            );
             return true;
         }
         if !response.is_empty() {

@@ -246,7 +246,9 @@ impl Core {
         self.connected && self.is_leader(from)
     }
 
-    fn is_leader(&self, from: &Upid) -> bool {
+    /// Whether this is the leading master. Link to it before each message, in case the link has
+    /// broken: without one, calls can overtake each other.
+    pub fn is_leader(&self, from: &Upid) -> bool {
         self.master.as_ref().is_some_and(|master| master.upid == *from)
     }
 

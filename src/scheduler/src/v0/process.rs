@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use libprocess::{Event, Mailbox, SpawnError, Upid};
+use libprocess::{Event, LinkMode, Mailbox, SpawnError, Upid};
 use proto::mesos::{Credential, FrameworkInfo, Status};
 use stout::flags::FlagsError;
 use tokio::sync::mpsc;
@@ -189,6 +189,9 @@ impl Process {
                 Effect::Authenticate(master, attempt, timeout) => self.authenticate(master, attempt, timeout),
                 Effect::SendIfRunning(..) if !self.running() => {}
                 Effect::Send(to, message) | Effect::SendIfRunning(to, message) => {
+                    if self.core.is_leader(&to) {
+                        self.program.node.link(&self.id, &to, LinkMode::Reuse);
+                    }
                     self.program.node.send(&self.id, &to, &message.name, message.body);
                 }
                 Effect::Callback(callback) => self.call(callback),

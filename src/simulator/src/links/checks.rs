@@ -11,6 +11,7 @@ const NO_INHERITANCE: &str = "no process gets its predecessor's messages";
 const ONCE: &str = "no message takes effect twice or out of order";
 const NO_LOSS: &str = "an unbroken link loses no message";
 const SURVIVAL: &str = "no partition or pause breaks a link";
+const RESUMPTION: &str = "no reset breaks a link between processes that can connect";
 const RECOVERY: &str = "a link works within 5 seconds of a repair";
 
 /// What docs/operate/connections.md allows to arrive twice at a peer without a session.
@@ -130,6 +131,28 @@ impl World {
             .is_some_and(|sender| started_at < sender.dialed_at)
         {
             self.violate(SURVIVAL, format!("{} gives up {}", ends.0, ends.1));
+        }
+    }
+
+    /// Whether the receiver is still the process that greeted the link. `None` if the sender cannot
+    /// find that out.
+    fn has_same_receiver(&mut self, ends: Ends) -> Option<bool> {
+        let life = self.process(ends.1).life;
+        let open = self.open_link(ends).filter(|open| open.was_greeted)?;
+        let is_same = open.socket.accepted_by == life;
+        self.is_reachable(ends).then_some(is_same)
+    }
+
+    pub(super) fn check_failed_resumption(&mut self, ends: Ends) {
+        if self.has_same_receiver(ends) == Some(true) {
+            self.violate(RESUMPTION, format!("{} gives up {}", ends.0, ends.1));
+        }
+    }
+
+    /// Called when a master will answer a registration on the link that it has.
+    pub(super) fn check_registration(&mut self, ends: Ends) {
+        if self.has_same_receiver(ends) == Some(false) {
+            self.report_kept_link(ends);
         }
     }
 

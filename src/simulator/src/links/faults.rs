@@ -61,6 +61,12 @@ impl World {
 
 /// Adds TCP's backoff to half of the scenarios with faults, and a few faults of links close to their launches.
 pub fn add_link_faults(scenario: &mut Scenario, random: &mut Random) {
+    for (_, step) in &mut scenario.steps {
+        if step.starts_with("reset ") {
+            *step += random.maybe(2, " break");
+        }
+    }
+
     if random.one_in(2) {
         return;
     }
@@ -73,7 +79,7 @@ pub fn add_link_faults(scenario: &mut Scenario, random: &mut Random) {
     let launches: Vec<_> = steps
         .filter(|(_, step)| ["launch", "convert"].contains(&step.at(0)))
         .collect();
-    for _ in 0..random.below(4).min(launches.len() as u64) {
+    for _ in 0..random.below(5).min(launches.len() as u64) {
         let (launched_at, launch) = &launches[random.below(launches.len() as u64) as usize];
         let longest_delay = random.pick(&[1, 3000, 10_000]);
         let at = launched_at + random.below(longest_delay);
@@ -93,7 +99,7 @@ fn link_fault(random: &mut Random, framework: &str, agent: &str) -> Vec<(u64, St
         "reboot {agent} for={downtime} silent{}",
         random.maybe(2, " empty")
     );
-    match random.below(6) {
+    match random.below(9) {
         0 => vec![(0, format!("forget leader {peer}{answers}"))],
         1 => vec![(0, format!("forget {peer} leader{answers}"))],
         2 => vec![
@@ -106,9 +112,31 @@ fn link_fault(random: &mut Random, framework: &str, agent: &str) -> Vec<(u64, St
             (0, reboot),
             (downtime, format!("partition {agent} leader for=20000")),
         ],
+        5 => (0..6).map(|_| reset(random, peer)).collect(),
+        6 => vec![(0, format!("flush-nat {framework} leader"))],
+        // The agent reregisters and gets a task while pings call it disconnected.
+        7 => vec![
+            (
+                0,
+                format!("slow-dial leader {agent} for={}", 9000 + downtime),
+            ),
+            (1, format!("reset leader {agent} break")),
+            (5000, format!("expire {agent} for=100")),
+            (
+                7000,
+                format!("launch {framework} {agent} late{downtime} command"),
+            ),
+        ],
         _ => vec![
             (0, reboot),
             (random.below(downtime), format!("gone {agent}")),
         ],
     }
+}
+
+fn reset(random: &mut Random, peer: &str) -> (u64, String) {
+    let (from, to) = random.pick(&[("leader", peer), (peer, "leader")]);
+    let packets = random.below(3);
+    let step = format!("reset {from} {to} after={packets}");
+    (random.below(5000), step)
 }

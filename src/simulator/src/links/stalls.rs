@@ -116,34 +116,48 @@ impl World {
     }
 
     fn can_probe(&mut self, (from, to): Ends) -> bool {
-        let now = self.now;
         let even_if_removed = self
             .open_link((from, to))
             .is_some_and(|open| open.link.probes_removed_peer());
-        let receiver = self.process(to).clone();
         let connection = self.connection(from, to);
         let is_linked = connection
             .links
             .iter()
             .any(|link| matches!(link, Link::Process(_)));
-        (is_linked || even_if_removed)
-            && receiver.up
-            && connection.blocked_until.max(receiver.paused_until) <= now
+        (is_linked || even_if_removed) && self.is_reachable((from, to))
     }
 
-    fn end_probe(&mut self, ends: Ends, stalled: &Rc<Socket>, position: Option<Position>) {
-        let now = Duration::from_nanos(self.now);
-        let tcp = self.tcp(ends, stalled);
+    /// Whether a new connection would be answered.
+    pub(super) fn is_reachable(&mut self, (from, to): Ends) -> bool {
+        let receiver = self.process(to).clone();
+        let blocked_until = self.connection(from, to).blocked_until;
+        receiver.up && blocked_until.max(receiver.paused_until) <= self.now
+    }
+
+    /// The new connection and its answer, provided that the receiver is reachable.
+    pub(super) fn answer_probe(
+        &mut self,
+        ends: Ends,
+        stalled: &Rc<Socket>,
+        position: Option<Position>,
+    ) -> (Rc<Socket>, Reply) {
         let fresh = self.accept_socket(ends.1, position.map(|position| (&**stalled, position)));
         // A new driver has another process ID.
         let accepted =
             fresh.accepted_by == stalled.accepted_by || !matches!(ends.1, Node::Framework(_));
         let reply = Reply {
-            sent_at: now,
+            sent_at: Duration::from_nanos(self.now),
             position,
             greeting: self.greeting(ends.1, &fresh),
             accepted,
         };
+        (fresh, reply)
+    }
+
+    fn end_probe(&mut self, ends: Ends, stalled: &Rc<Socket>, position: Option<Position>) {
+        let now = Duration::from_nanos(self.now);
+        let tcp = self.tcp(ends, stalled);
+        let (fresh, reply) = self.answer_probe(ends, stalled, position);
         let reply = self.can_probe(ends).then_some(reply);
         let Some(sender) = self.sender(ends) else {
             return;
@@ -163,7 +177,12 @@ impl World {
         }
     }
 
-    fn replace_socket(&mut self, ends: Ends, fresh: &Rc<Socket>, replacement: &Replacement) {
+    pub(super) fn replace_socket(
+        &mut self,
+        ends: Ends,
+        fresh: &Rc<Socket>,
+        replacement: &Replacement,
+    ) {
         let (from, to) = ends;
         self.count("replaced connection");
         self.note(Tracing::Summary, from, || {
