@@ -21,6 +21,7 @@ use crate::{Resources, validation};
 /// What distinguishes a new re-registration from a retry.
 #[derive(Debug)]
 pub(crate) struct Summary {
+    pub(super) pid: Pid,
     /// It changes when the agent restarts.
     resource_version: Option<Uuid>,
     /// No other message tells the master about an executor that it does not list.
@@ -29,7 +30,11 @@ pub(crate) struct Summary {
 
 impl Summary {
     fn of(back: &Returning) -> Self {
-        Self { resource_version: back.agent.resource_version.clone(), executors: executor_ids(&back.executors) }
+        Self {
+            pid: back.agent.pid.clone(),
+            resource_version: back.agent.resource_version.clone(),
+            executors: executor_ids(&back.executors),
+        }
     }
 }
 

@@ -12,6 +12,7 @@ use record::info;
 use crate::ids::AgentId;
 use crate::launches::is_launching;
 use crate::master::Master;
+use crate::state::Agent;
 use crate::time::Instant;
 
 /// Delayed registrations of an earlier process arrive together, while a live one keeps trying.
@@ -27,6 +28,21 @@ pub(super) struct Succession {
 }
 
 impl Master {
+    /// Whether a message to this agent would reach another that is registering or registered.
+    pub(crate) fn has_successor(&self, agent: &Agent) -> bool {
+        let mut returning = self.pending.reregistering.iter();
+        let is_registering = self.pending.registering.contains(&agent.pid)
+            || returning.any(|(id, report)| *id != agent.id && report.pid == agent.pid);
+
+        // Of two connected agents at one address, the one that was added later runs.
+        let same_address = self.agent_pids.get(&agent.pid).into_iter().flatten();
+        let is_registered = same_address
+            .filter_map(|other| self.agent(other))
+            .any(|other| other.connected && (!agent.connected || other.observer > agent.observer));
+
+        is_registering || is_registered
+    }
+
     /// Whether a retried registration earned an agent this ID, and it then re-registered under its own. Such an agent
     /// answers the pings for both. An ID under which a task has been reported is never taken for unused.
     pub(super) fn is_unused_id(&self, id: &AgentId) -> bool {

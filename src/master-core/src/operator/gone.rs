@@ -62,7 +62,9 @@ impl Master {
             self.launches.forget_agent(id);
         }
         if let Some(agent) = self.agent(id).cloned() {
-            self.send(&agent.pid, m::ShutdownMessage { message: Some(MESSAGE.to_owned()) });
+            if !self.has_successor(&agent) {
+                self.send(&agent.pid, m::ShutdownMessage { message: Some(MESSAGE.to_owned()) });
+            }
             self.give_up_operations(&agent, OperationState::OperationGoneByOperator, MESSAGE);
             // As upstream, tasks of frameworks that know no partitions stay among the unreachable ones.
             self.lose_agent(id, |_, partition_aware| (last_update(partition_aware), !partition_aware));
