@@ -45,6 +45,8 @@ pub struct Vitals {
     pub quorum: Option<usize>,
     /// The host names of removed agents that a master knows, by agent ID.
     pub hostnames: BTreeMap<String, String>,
+    /// The address of each unreachable agent that a master knows, and whether it was idle.
+    pub last_contacts: BTreeMap<String, (std::net::SocketAddr, bool)>,
     /// The daemon's clock when it replied.
     pub time: Option<f64>,
     /// The least number of seconds by which that clock is ahead of the receiver's; negative if it is behind.

@@ -20,6 +20,7 @@ mod overdue;
 pub(crate) mod probe;
 mod quiet;
 pub(crate) mod report;
+mod retired;
 mod rounds;
 mod scene;
 mod schedulers;
@@ -30,6 +31,7 @@ mod work;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -41,6 +43,7 @@ use libprocess::{Address, Node, SpawnError};
 use master_core::State;
 use master_core::ids::AgentId;
 use master_core::state::Agent;
+use master_core::state::LastContact;
 use proto::mesos::MasterInfo;
 use proto::mesos::internal::log::metadata::Status;
 use tokio::sync::{Mutex, watch};
@@ -93,6 +96,8 @@ pub struct Doctor {
     survey: Mutex<Option<Arc<Survey>>>,
     /// Host names from earlier leaders, by agent ID.
     inherited: watch::Sender<BTreeMap<String, String>>,
+    /// Their [`Vitals::last_contacts`].
+    inherited_contacts: watch::Sender<BTreeMap<String, (SocketAddr, bool)>>,
 }
 
 fn master_address(info: &MasterInfo) -> Option<Address> {
@@ -135,6 +140,7 @@ impl Doctor {
             outages: Outages::watch(plugins, metrics),
             survey: Mutex::default(),
             inherited: watch::Sender::default(),
+            inherited_contacts: watch::Sender::default(),
         });
         let answering = doctor.clone();
         daemon::vitals::serve(node, work_dir, move |asker| answering.vitals_for(asker))?;
@@ -163,10 +169,15 @@ impl Doctor {
             .keys()
             .chain(state.gone_agents.keys());
         let named = removed.filter_map(|id| Some((id.to_string(), self.hostname(&state, id)?)));
+        let contacts = state.unreachable_agents.keys().filter_map(|id| {
+            let contact = self.last_contact(&state, id)?;
+            Some((id.to_string(), (contact.address, contact.was_idle)))
+        });
         self.masters(&members).contains(&asker).then(|| Vitals {
             quorum: members.quorum,
             plugins: self.outages.current(),
             hostnames: named.take(COPIED_HOSTNAMES).collect(),
+            last_contacts: contacts.take(COPIED_HOSTNAMES).collect(),
             principals_without_secret: security::principals_without_secret(
                 &self.passwords.current(),
             ),
@@ -181,6 +192,14 @@ impl Doctor {
             .get(id)
             .map(ToString::to_string)
             .or_else(|| self.inherited.borrow().get(&id.to_string()).cloned())
+    }
+
+    /// What this leader or an earlier one last knew about an unreachable agent.
+    fn last_contact(&self, state: &State, id: &AgentId) -> Option<LastContact> {
+        state.unreachable_agents.get(id)?.last_contact.or_else(|| {
+            let (address, was_idle) = *self.inherited_contacts.borrow().get(id.as_str())?;
+            Some(LastContact { address, was_idle })
+        })
     }
 
     async fn copy_hostnames(self: Arc<Self>) {
@@ -199,6 +218,8 @@ impl Doctor {
             .filter(|vitals| !vitals.hostnames.is_empty())
         {
             self.inherited.send_replace(vitals.hostnames.clone());
+            self.inherited_contacts
+                .send_replace(vitals.last_contacts.clone());
         }
     }
 

@@ -75,7 +75,12 @@ impl Master {
             let id = AgentId::from(&slave.id);
             let (drain_info, deactivated) = (slave.drain_info, slave.deactivated());
             self.decide(&id, Decision { drain_info, deactivated });
-            let entry = UnreachableAgent { since: slave.timestamp, drain_info, deactivated };
+            let entry = UnreachableAgent {
+                since: slave.timestamp,
+                drain_info,
+                deactivated,
+                last_contact: None,
+            };
             self.state.unreachable_agents.insert(id, Arc::new(entry));
         }
         for slave in registry.gone.iter().flat_map(|slaves| &slaves.slaves) {

@@ -10,7 +10,7 @@ use super::{Continuation, RemovalRequest};
 use crate::ids::AgentId;
 use crate::master::Master;
 use crate::registry::RegistryOperation;
-use crate::state::UnreachableAgent;
+use crate::state::{LastContact, UnreachableAgent};
 use crate::tasks::MasterUpdate;
 use crate::validation::text;
 
@@ -127,8 +127,17 @@ impl Master {
         self.state.counters.slave_removals += 1;
         self.state.counters.slave_removals_reason_unhealthy += 1;
         let decision = self.decisions.get(&id).cloned().unwrap_or_default();
-        let entry =
-            UnreachableAgent { since, drain_info: decision.drain_info, deactivated: decision.deactivated };
+        let last_contact = self.agent(&id).map(|agent| LastContact {
+            address: agent.pid.address,
+            was_idle: agent.tasks.values().all(|tasks| tasks.is_empty())
+                && agent.total_resources.persistent_volumes().is_empty(),
+        });
+        let entry = UnreachableAgent {
+            since,
+            drain_info: decision.drain_info,
+            deactivated: decision.deactivated,
+            last_contact,
+        };
         self.state.unreachable_agents.insert(id.clone(), Arc::new(entry));
         if during_failover {
             self.state.recovered_agents.remove(&id);

@@ -47,6 +47,16 @@ pub struct UnreachableAgent {
     pub drain_info: Option<proto::mesos::DrainInfo>,
     /// Whether an operator had deactivated it.
     pub deactivated: bool,
+    /// Known only if the agent was registered with this leader.
+    pub last_contact: Option<LastContact>,
+}
+
+/// What the registry does not store about an unreachable agent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LastContact {
+    pub address: std::net::SocketAddr,
+    /// It had neither tasks nor persistent volumes.
+    pub was_idle: bool,
 }
 
 /// A drain, deactivation, reactivation or removal of an agent.

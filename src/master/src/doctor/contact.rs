@@ -10,6 +10,7 @@ use super::Doctor;
 use super::evidence::{Evidence, Object};
 use super::report::Severity::Warning;
 use super::report::{Report, span};
+use super::retired::{self, Absence};
 use super::scene::{Scene, counted};
 
 /// Refusals and unanswered registrations also happen briefly during restarts.
@@ -186,6 +187,32 @@ fn disconnected(scene: &Scene<'_>, agent: &Agent) -> Evidence {
     Object::agent(agent).with(text)
 }
 
+/// Returns the agents that are a finding, latest first, and adds notes on retired ones.
+fn unreachable_agents(report: &mut Report, doctor: &Doctor, scene: &Scene<'_>) -> Vec<Evidence> {
+    let state = scene.state;
+    let successors = retired::successors(state);
+    let mut unreachable: Vec<_> = state.unreachable_agents.iter().collect();
+    unreachable.sort_by_key(|(_, agent)| std::cmp::Reverse(agent.since.nanoseconds));
+
+    let mut evidence = Vec::new();
+    let mut notes = Vec::new();
+    for (id, agent) in unreachable {
+        let name = doctor
+            .hostname(state, id)
+            .unwrap_or_else(|| "an agent".to_owned());
+        let age = scene.time() - agent.since.nanoseconds as f64 / 1e9;
+        let text = format!("{name} ({id}) has been unreachable for {}", span(age));
+        match retired::classify(doctor.last_contact(state, id), age, &successors) {
+            Absence::Finding => evidence.push(Object::new("agent", id, &name).with(text)),
+            Absence::Note(work) => notes.push(format!("Probably retired: {text}. {work}.")),
+            Absence::Replaced => {}
+        }
+    }
+
+    report.add_not_checked(notes, "agent");
+    evidence
+}
+
 pub(super) fn dead_agents(report: &mut Report, doctor: &Doctor, scene: &Scene<'_>) {
     let state = scene.state;
     let away = state.agents.values().filter(|agent| !agent.connected);
@@ -200,16 +227,7 @@ pub(super) fn dead_agents(report: &mut Report, doctor: &Doctor, scene: &Scene<'_
             "{name} ({id}) has not registered with this leader, {fate}"
         ))
     });
-    let mut unreachable: Vec<_> = state.unreachable_agents.iter().collect();
-    unreachable.sort_by_key(|(_, agent)| std::cmp::Reverse(agent.since.nanoseconds));
-    let unreachable = unreachable.into_iter().map(|(id, agent)| {
-        let name = doctor
-            .hostname(state, id)
-            .unwrap_or_else(|| "an agent".to_owned());
-        let age = span(scene.time() - agent.since.nanoseconds as f64 / 1e9);
-        Object::new("agent", id, &name)
-            .with(format!("{name} ({id}) has been unreachable for {age}"))
-    });
+    let unreachable = unreachable_agents(report, doctor, scene);
     report.add(
         "dead_agents",
         Warning,
