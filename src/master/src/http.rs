@@ -13,6 +13,7 @@ mod explain;
 mod kill_task;
 mod operator;
 mod reads;
+mod schedule;
 mod scheduler;
 mod spelling;
 

@@ -294,17 +294,35 @@ impl Command {
     }
 }
 
-/// ACLs hide windows without saying so, and writing back what was shown would delete them.
+/// Whether the master says that it hides windows, or lists more machines in its status.
+async fn is_filtered(cluster: &Cluster, shown: &Schedule) -> bool {
+    const PATH: &str = "/master/maintenance/schedule";
+    let response = cluster.master.open(PATH, PATH).await;
+    if response.is_ok_and(|response| response.headers.contains_key("mesos-filtered")) {
+        return true;
+    }
+
+    // Apache Mesos and releases before 0.7 do not send that header.
+    read_status(cluster).await.is_ok_and(|status| {
+        status.draining_machines.len() + status.down_machines.len() > scheduled(shown).count()
+    })
+}
+
+/// ACLs can hide windows, and writing back what was shown would delete them.
 async fn check_whole(cluster: &Cluster, shown: &Schedule, preview: Preview) -> Result<(), Failure> {
+    const HIDDEN: &str = "Part of the schedule is hidden by ACLs and would be lost. \
+        Ask for the permission get_maintenance_schedules";
+    if is_filtered(cluster, shown).await {
+        return Err(Kind::Denied.because(HIDDEN));
+    }
+
     let stored = |registry: Value| {
         registry["machines"]["machines"]
             .as_array()
             .map_or(0, Vec::len)
     };
     match cluster.master.get(REGISTRY).await.map(stored) {
-        Ok(count) if count > scheduled(shown).count() => {
-            Err(Kind::Denied.because("Part of the schedule is hidden by ACLs and would be lost"))
-        }
+        Ok(count) if count > scheduled(shown).count() => Err(Kind::Denied.because(HIDDEN)),
         Err(_) if shown.windows.is_empty() && !preview.yes => {
             Err(Kind::Denied.because("The schedule is empty or hidden by ACLs: --yes replaces it"))
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use authorizer::Action;
 use libprocess::http::observe::Purpose;
-use libprocess::http::{Endpoint, Query, Request, Response, Router};
+use libprocess::http::{Endpoint, Query, Request, Response, Router, header};
 use libprocess::processes::HelpText;
 use master_core::{Event, OperatorCall, State};
 use prost::{Message, Name};
@@ -96,7 +96,12 @@ fn posted(path: &str, request: &Request) -> Result<OperatorCall, String> {
         "/destroy-volumes" => on_agent("volumes", |volumes, _| destruction(volumes)),
         "/machine/down" => list(&request.body).map(OperatorCall::StartMaintenance),
         "/machine/up" => list(&request.body).map(OperatorCall::StopMaintenance),
-        _ => json::from_value(&object(&request.body)?).map(OperatorCall::UpdateSchedule).map_err(|error| error.to_string()),
+        _ => {
+            let value = object(&request.body)?;
+            super::schedule::check_keys(&value)?;
+            let schedule = json::from_value(&value).map_err(|error| error.to_string())?;
+            Ok(OperatorCall::UpdateSchedule(schedule))
+        }
     }
 }
 
@@ -134,7 +139,13 @@ async fn schedule(context: Arc<Context>, request: Request) -> Response {
     match request.method.as_str() {
         "GET" => {
             let schedule = context.asker(&request).shown(Action::GetMaintenanceSchedule, || maintenance::schedule(&state));
-            Response::json(sorted(&schedule), request.jsonp())
+            let mut response = Response::json(sorted(&schedule), request.jsonp());
+
+            // A tool that wrote this view back would remove the hidden windows.
+            if schedule.windows.len() < maintenance::schedule(&state).windows.len() {
+                response.set(header::HeaderName::from_static("mesos-filtered"), "true");
+            }
+            response
         }
         "POST" => change(context, "/maintenance/schedule", request).await,
         other => Response::method_not_allowed(&["GET", "POST"], other),

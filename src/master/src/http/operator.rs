@@ -17,6 +17,7 @@ use proto::mesos::{self, v1};
 use record::{Field, info};
 
 use super::check::{MasterCall, check};
+use super::schedule::check_call;
 use super::{Asker, Context, changes, decoding, posted, recovered, refused};
 use crate::outlet::Outlet;
 use crate::shell::{Handle, PeerInput};
@@ -44,6 +45,13 @@ pub async fn api(context: Arc<Context>, request: Request) -> Response {
     let name = (Field::Call, call.r#type().as_str_name());
     if let Some(refusal) = daemon::hardening::origin_refusal(&request, name.1) {
         return refusal;
+    }
+    if content_type == ContentType::Json
+        && call.r#type() == v1::master::call::Type::UpdateMaintenanceSchedule
+        && let Err(rejection) = decoding::run(&request.body, |body| check_call(body)).await
+    {
+        request.describe(Purpose::Change, &[&name]);
+        return refused(rejection);
     }
     let call = match check(devolve_master_call(&call)) {
         Ok(call) => call,

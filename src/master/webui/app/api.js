@@ -58,6 +58,9 @@ export async function master(path, parameters = {}) {
   return (await request(query ? `${path}?${query}` : path)).json().catch(() => Promise.reject(new Error('The response is truncated or is not JSON')))
 }
 
+// Whether the master says that ACLs hide a part of this endpoint's response.
+export const isFiltered = async (path) => (await request(path)).headers.has('Mesos-Filtered')
+
 export const post = (message, signal) => request('api/v1', {
   method: 'POST', headers: { 'Content-Type': 'application/json', Accept: 'application/json' }, body: JSON.stringify(message), signal })
 

@@ -1,6 +1,6 @@
 // Which machines will be or are down for maintenance, and the changes to that.
 import { agentPlan, effect, list, nanoseconds } from '../actions.js'
-import { call } from '../api.js'
+import { call, isFiltered } from '../api.js'
 import { agents, mayCall } from '../cluster.js'
 import { ask, field } from '../dialog.js'
 import { button, note, tools } from '../dom.js'
@@ -16,6 +16,12 @@ const plan = (ids) => agentPlan(registered().filter((agent) => ids.map(machine).
 
 // The master takes only whole schedules, so the latest is read just before the change.
 async function reschedule(ids, unavailability) {
+  // The endpoint can be disabled. Any other error also stops the calls below.
+  if (await isFiltered('maintenance/schedule').catch(() => false)) {
+    throw new Error('Part of the schedule is hidden by ACLs and would be lost. '
+      + 'Ask for the permission get_maintenance_schedules')
+  }
+
   const moved = new Set(ids.map(machine))
   const { windows = [] } = (await call('GET_MAINTENANCE_SCHEDULE')).schedule
   const others = windows.map((w) => ({ ...w, machine_ids: w.machine_ids.filter((id) => !moved.has(machine(id))) })).filter((w) => w.machine_ids.length)
