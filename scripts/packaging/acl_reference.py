@@ -32,6 +32,9 @@ These cause only a warning:
 * A retired list, such as `set_quotas`, whose denials still apply without it.
 * The keys `comment` and `description`, at the top level or in a rule.
 
+Values are compared exactly. A value that looks like a pattern (`*`) or a list (`ops,bob`), or has
+whitespace around it, causes a warning. The role `*` is the default role, and causes none.
+
 The Values column shows what the object's `values` can contain:
 
 * Names: Unix users or principals.

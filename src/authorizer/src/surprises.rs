@@ -17,7 +17,7 @@ pub fn surprising_entities(acls: &Value) -> Vec<String> {
             };
             for (name, entity) in entities {
                 if let Value::Object(fields) = entity
-                    && let Some(surprise) = surprise(fields)
+                    && let Some(surprise) = surprise(name, fields)
                 {
                     warnings.push(format!("'{list}[{index}].{name}' {surprise}"));
                 }
@@ -44,7 +44,7 @@ fn universal_type(fields: &BTreeMap<String, Value>) -> Option<&str> {
     }
 }
 
-fn surprise(fields: &BTreeMap<String, Value>) -> Option<String> {
+fn surprise(entity: &str, fields: &BTreeMap<String, Value>) -> Option<String> {
     let values = elements(fields.get("values")?);
     if let Some(name) = universal_type(fields) {
         return (!values.is_empty()).then(|| {
@@ -55,8 +55,28 @@ fn surprise(fields: &BTreeMap<String, Value>) -> Option<String> {
         Value::String(name) if name == "ANY" || name == "NONE" => Some(format!(
             "matches only the name '{name}'; for the type, write {{\"type\": \"{name}\"}}"
         )),
+        Value::String(name) => literal_name(entity, name),
         _ => None,
     })
+}
+
+/// Names are compared as they are, so a rule with a pattern or a list applies to nobody.
+fn literal_name(entity: &str, name: &str) -> Option<String> {
+    let is_default_role = name == "*" && entity.ends_with("roles");
+    // As in `CN=bob,O=site`.
+    let is_distinguished_name = name.contains('=');
+
+    let remedy = if name.trim() != name {
+        "remove the whitespace around it"
+    } else if name.contains('*') && !is_default_role {
+        "'*' is not a wildcard, so list the names or write {\"type\": \"ANY\"}"
+    } else if name.contains([',', ';']) && !is_distinguished_name {
+        "write each name as a string of its own"
+    } else {
+        return None;
+    };
+    let name = name.escape_debug();
+    Some(format!("matches only the exact name '{name}'; {remedy}"))
 }
 
 /// The first rule that matches decides, so none is read after one that matches everything.
@@ -81,6 +101,17 @@ mod tests {
             rules.join(",")
         );
         surprising_entities(&proto::json::parse_value(acls.as_bytes()).unwrap()).join("\n")
+    }
+
+    #[test]
+    fn a_pattern_a_list_or_a_padded_name_has_a_warning() {
+        for name in ["*", "dev-*", "ops,bob", "bob ", " bob"] {
+            let warning = warnings(&[&format!(r#"{{"values": ["ops", "{name}"]}}"#)]);
+            assert!(warning.contains(&format!("exact name '{name}'")), "{name}");
+        }
+
+        assert_eq!(literal_name("roles", "*"), None);
+        assert_eq!(literal_name("principals", "CN=Bob Lee,O=site"), None);
     }
 
     #[test]
