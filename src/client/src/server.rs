@@ -53,8 +53,8 @@ pub struct Server {
     /// An agent that shares its address with a master (`mesos-local`) has its endpoints only below this name.
     pub process: String,
     pub access: Access,
-    /// The advertised host name, which the certificate may have in place of the IP address.
-    hostname: Option<String>,
+    /// An address and its advertised host name, which the certificate may have in its place.
+    hostname: Option<(String, String)>,
     is_password_on_demand: bool,
 }
 
@@ -78,7 +78,7 @@ impl Server {
     }
 
     pub fn with_hostname(mut self, hostname: &str) -> Self {
-        self.hostname = Some(hostname.to_owned());
+        self.hostname = Some((self.address(), hostname.to_owned()));
         self
     }
 
@@ -158,7 +158,11 @@ impl Server {
         let Some(tls) = &self.access.tls else {
             return Connection::connect(&address).await;
         };
-        match tls.connect(&address, self.hostname.as_deref()).await {
+
+        // After a redirect, the name is that of another machine.
+        let named = self.hostname.as_ref().filter(|(of, _)| *of == address);
+        let hostname = named.map(|(_, name)| name.as_str());
+        match tls.connect(&address, hostname).await {
             Ok((stream, peer)) => Connection::over(stream, peer, &address).await,
             Err(error) => Err(ClientError::Connect(address, error)),
         }

@@ -17,6 +17,11 @@ pub struct Connector {
     warning: Arc<Once>,
 }
 
+/// A daemon can advertise any text. To OpenSSL, a leading dot means every machine of a domain.
+fn is_host_name(name: &str) -> bool {
+    (1..=255).contains(&name.len()) && !name.starts_with('.') && !name.contains('\0')
+}
+
 impl Connector {
     pub fn new(config: &TlsConfig) -> Result<Self, Failure> {
         Ok(Self {
@@ -24,6 +29,12 @@ impl Connector {
             verifies: config.verify_server_cert,
             warning: Arc::new(Once::new()),
         })
+    }
+
+    /// For a caller that sends no secret, and has no `--ca` to which the warning could refer.
+    pub fn without_warning(self) -> Self {
+        self.warning.call_once(|| {});
+        self
     }
 
     /// Connects to `host:port`. If the host is an IP address, a certificate for `hostname` is accepted too.
@@ -43,20 +54,22 @@ impl Connector {
         let host = authority
             .rsplit_once(':')
             .map_or(authority, |(host, _)| host);
-        let names = match (host.trim_matches(['[', ']']).parse::<IpAddr>(), hostname) {
-            (Err(_), _) => vec![Some(host)],
-            (Ok(_), Some(name)) if !name.is_empty() && self.verifies => vec![None, Some(name)],
-            (Ok(_), _) => vec![None],
-        };
+        let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+        let advertised = hostname.filter(|name| self.verifies && is_host_name(name));
+
         let mut errors = Vec::new();
         for address in tokio::net::lookup_host(authority).await? {
-            for name in &names {
-                match self.tls.connect(address, *name).await {
-                    Ok(stream) => return Ok((stream, address)),
-                    Err(error) => errors.push(error),
-                }
+            let connected = match advertised {
+                _ if !is_address => self.tls.connect(address, Some(host)).await,
+                Some(name) => self.tls.connect_advertised(address, name).await,
+                None => self.tls.connect(address, None).await,
+            };
+            match connected {
+                Ok(stream) => return Ok((stream, address)),
+                Err(error) => errors.push(error),
             }
         }
+
         // A failed handshake says more than a refused connection to another address of the host.
         let error = errors
             .into_iter()

@@ -8,13 +8,17 @@
 //!
 //! Upstream: `3rdparty/libprocess/src/openssl.cpp`, `src/ssl/openssl_socket.cpp`, `src/posix/libevent`.
 
+mod ciphers;
 mod config;
 mod expiry;
 mod handshake;
 mod host_cas;
 pub mod relay;
 mod reload;
+mod refusal;
+mod server_name;
 mod session;
+pub mod trial;
 mod verify;
 mod workers;
 
@@ -29,10 +33,12 @@ use tokio::runtime::Handle;
 
 use self::handshake::Handshake;
 use self::reload::{Loaded, file_versions};
+use self::server_name::ServerName;
 use self::workers::Workers;
 use crate::{Address, Node, Pause, Stream};
 
 pub use config::{HostnameValidation, TlsConfig};
+pub use refusal::{Refusal, RefusalKind};
 pub(crate) use session::Session;
 
 /// What the first byte of a TLS connection is.
@@ -47,12 +53,29 @@ pub enum TlsError {
     NoCertificate,
     #[error("Could not load {0} '{1}': {2}")]
     File(&'static str, String, ErrorStack),
+    #[error("Could not load cert file '{0}': {1}")]
+    Weak(String, Refusal),
+    #[error(
+        "Could not set ciphers '{0}': {1}. Add one that this OpenSSL has, such as AES128-SHA, \
+         to LIBPROCESS_SSL_CIPHERS on all machines"
+    )]
+    Ciphers(String, ErrorStack),
     #[error("Private key does not match the certificate public key: {0}")]
     Mismatch(ErrorStack),
     #[error("Could not set {0} '{1}': {2}")]
     Setting(&'static str, String, ErrorStack),
     #[error("Failed to create SSL context: {0}")]
     Context(#[from] ErrorStack),
+}
+
+impl TlsError {
+    fn of_certificate(path: &str, error: ErrorStack) -> TlsError {
+        let refusal = Refusal::from(&error);
+        match refusal.kind {
+            RefusalKind::Weak => TlsError::Weak(path.to_owned(), refusal),
+            _ => TlsError::File("cert file", path.to_owned(), error),
+        }
+    }
 }
 
 /// What a node needs to speak TLS. Clones share it.
@@ -83,6 +106,11 @@ impl Tls {
         let watched = Some(file_versions(config));
         let mut context = SslContext::builder(SslMethod::tls())?;
         context.set_session_cache_mode(SslSessionCacheMode::OFF);
+
+        // The list can lower the security level, which OpenSSL applies as it loads a certificate.
+        let ciphers = context.set_cipher_list(&config.cipher_list(true));
+        ciphers.map_err(|error| TlsError::Ciphers(config.ciphers.clone(), error))?;
+
         if config.verifies_servers() {
             match (&config.ca_file, &config.ca_dir) {
                 (None, None) => host_cas::trust(&mut context)?,
@@ -97,13 +125,11 @@ impl Tls {
         }
         if let (Some(certificate), Some(key)) = (&config.cert_file, &config.key_file) {
             let loaded = context.set_certificate_chain_file(certificate);
-            loaded.map_err(|error| TlsError::File("cert file", certificate.clone(), error))?;
+            loaded.map_err(|error| TlsError::of_certificate(certificate, error))?;
             let loaded = context.set_private_key_file(key, SslFiletype::PEM);
             loaded.map_err(|error| TlsError::File("key file", key.clone(), error))?;
             context.check_private_key().map_err(TlsError::Mismatch)?;
         }
-        let ciphers = context.set_cipher_list(&config.ciphers);
-        ciphers.map_err(|error| TlsError::Setting("ciphers", config.ciphers.clone(), error))?;
         if config.ecdh_curves != "auto" {
             let curves = context.set_groups_list(&config.ecdh_curves);
             curves.map_err(|error| TlsError::Setting("ECDH curves", config.ecdh_curves.clone(), error))?;
@@ -159,6 +185,7 @@ impl Tls {
             }
         }
         let mut ssl = Ssl::new(&self.context())?;
+        ciphers::respect_key_usage(&mut ssl, &self.config)?;
         if self.config.require_client_cert {
             ssl.set_verify(SslVerifyMode::PEER | SslVerifyMode::FAIL_IF_NO_PEER_CERT);
         }
@@ -176,9 +203,25 @@ impl Tls {
         self.connect_over(TcpStream::connect(address).await?, address, host).await
     }
 
-    /// The same on a socket that is already connected to `address`.
+    /// Connects to a server whose certificate may have its address or its advertised `name`.
+    pub async fn connect_advertised(&self, address: SocketAddr, name: &str) -> io::Result<Stream> {
+        let socket = TcpStream::connect(address).await?;
+        self.handshake_or_downgrade(socket, address, ServerName::Advertised(name)).await
+    }
+
+    /// Like [`Tls::connect`], on a socket that is already connected to `address`.
     pub(crate) async fn connect_over(&self, socket: TcpStream, address: SocketAddr, host: Option<&str>) -> io::Result<Stream> {
-        match self.handshake(socket, address, host).await {
+        let name = host.map_or(ServerName::None, ServerName::Requested);
+        self.handshake_or_downgrade(socket, address, name).await
+    }
+
+    async fn handshake_or_downgrade(
+        &self,
+        socket: TcpStream,
+        address: SocketAddr,
+        name: ServerName<'_>,
+    ) -> io::Result<Stream> {
+        match self.handshake(socket, address, name).await {
             Err(error) if self.config.support_downgrade => {
                 tracing::debug!("calling {address} without TLS: {error}");
                 TcpStream::connect(address).await.map(Stream::from)
@@ -187,7 +230,13 @@ impl Tls {
         }
     }
 
-    async fn handshake(&self, mut stream: TcpStream, address: SocketAddr, host: Option<&str>) -> io::Result<Stream> {
+    async fn handshake(
+        &self,
+        mut stream: TcpStream,
+        address: SocketAddr,
+        name: ServerName<'_>,
+    ) -> io::Result<Stream> {
+        let host = name.text();
         let _ = stream.set_nodelay(true);
         let mut ssl = Ssl::new(&self.context())?;
         if let Some(host) = host {
@@ -197,14 +246,7 @@ impl Tls {
         if verifies {
             ssl.set_verify(SslVerifyMode::PEER);
             if self.config.hostname_validation_scheme == HostnameValidation::OpenSsl {
-                match host {
-                    Some(host) => ssl.param_mut().set_host(host)?,
-                    None if self.config.verify_ipadd => ssl.param_mut().set_ip(address.ip())?,
-                    None => {
-                        let text = "No DNS name given and IP address verification is disabled";
-                        return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
-                    }
-                }
+                name.require(&mut ssl, self.config.verify_ipadd.then_some(address.ip()))?;
             }
         }
         ssl.set_connect_state();
@@ -223,11 +265,10 @@ impl Tls {
         if self.config.hostname_validation_scheme == HostnameValidation::OpenSsl {
             return Ok(());
         }
-        let name = handshake.reverse_lookup(ip).await.or_else(|| host.map(str::to_owned));
-        if name.is_none() && !self.config.verify_ipadd && !self.config.require_client_cert {
-            return Ok(());
-        }
-        verify::belongs_to(&certificate, name.as_deref(), self.config.verify_ipadd.then_some(ip)).map_err(refused)
+
+        let reverse = handshake.reverse_lookup(ip).await;
+        verify::check(&certificate, ip, reverse.as_deref(), host, self.config.verify_ipadd)
+            .map_err(|refusal| io::Error::new(io::ErrorKind::PermissionDenied, refusal))
     }
 }
 

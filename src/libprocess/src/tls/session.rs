@@ -11,6 +11,8 @@ use openssl::ssl::{ErrorCode, Ssl, SslRef, SslStream, SslVerifyMode};
 use openssl::x509::X509VerifyResult;
 use tokio::io::ReadBuf;
 
+use super::Refusal;
+
 /// The most plain text that one record holds.
 const RECORD: usize = 16 << 10;
 
@@ -108,18 +110,16 @@ impl Session {
     pub(super) fn advance_handshake(&mut self) -> io::Result<bool> {
         let result = self.ssl.do_handshake();
         let (ssl, verdict) = (self.ssl(), self.ssl().verify_result());
-        if !ssl.is_server()
-            && ssl.verify_mode().contains(SslVerifyMode::PEER)
-            && verdict != X509VerifyResult::OK
-        {
-            return Err(io::Error::other(format!(
-                "certificate verify failed: {verdict}"
-            )));
+        if ssl.verify_mode().contains(SslVerifyMode::PEER) && verdict != X509VerifyResult::OK {
+            return Err(io::Error::other(Refusal::from(verdict)));
         }
         match result {
             Ok(()) => Ok(true),
             Err(error) if error.code() == ErrorCode::WANT_READ => Ok(false),
-            Err(error) => Err(io_error(error)),
+            Err(error) => match error.ssl_error() {
+                Some(stack) => Err(io::Error::other(Refusal::from(stack))),
+                None => Err(io_error(error)),
+            },
         }
     }
 

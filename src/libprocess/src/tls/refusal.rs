@@ -1,0 +1,93 @@
+//! Why a handshake failed, in OpenSSL's words and as a kind that decides the remedy.
+
+use std::{fmt, io};
+
+use openssl::error::ErrorStack;
+use openssl::x509::X509VerifyResult;
+
+/// The remedy for [`RefusalKind::Weak`].
+const LOWER_THE_LEVEL: &str = "Replace the weak certificate, or allow it: \
+    append :@SECLEVEL=0 to LIBPROCESS_SSL_CIPHERS, which may be unset";
+
+/// OpenSSL's reasons for one's own chain below the security level.
+const WEAK_REASONS: [&str; 3] = ["ee key too small", "ca key too small", "ca md too weak"];
+
+// OpenSSL's `X509_V_ERR_*` codes, which the `openssl` crate does not name.
+const UNKNOWN_ISSUER: [i32; 5] = [2, 18, 19, 20, 21];
+const OTHER_NAME_OR_ADDRESS: [i32; 2] = [62, 64];
+const WEAK_KEY_OR_DIGEST: [i32; 3] = [66, 67, 68];
+
+/// What was wrong in a handshake.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RefusalKind {
+    /// A key or a signature is below the security level.
+    Weak,
+    /// No trusted CA has issued the certificate.
+    UnknownIssuer,
+    /// The certificate is for another machine.
+    OtherName,
+    /// The peer has no reverse DNS entry, and the certificate is not for its address.
+    NoReverseDns,
+    /// The chain has another defect, such as an expired certificate.
+    InvalidChain,
+    /// Anything else, such as no shared cipher or an alert from the peer.
+    Other,
+}
+
+/// A failed handshake. Connections report it inside an [`io::Error`].
+#[derive(Clone, Debug, thiserror::Error)]
+pub struct Refusal {
+    pub kind: RefusalKind,
+    pub reason: String,
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.kind {
+            RefusalKind::Weak => write!(f, "{}. {LOWER_THE_LEVEL}", self.reason),
+            _ => f.write_str(&self.reason),
+        }
+    }
+}
+
+impl From<X509VerifyResult> for Refusal {
+    fn from(verdict: X509VerifyResult) -> Self {
+        let kind = match verdict.as_raw() {
+            code if UNKNOWN_ISSUER.contains(&code) => RefusalKind::UnknownIssuer,
+            code if OTHER_NAME_OR_ADDRESS.contains(&code) => RefusalKind::OtherName,
+            code if WEAK_KEY_OR_DIGEST.contains(&code) => RefusalKind::Weak,
+            _ => RefusalKind::InvalidChain,
+        };
+
+        let reason = format!("certificate verify failed: {verdict}");
+        Refusal { kind, reason }
+    }
+}
+
+impl From<&ErrorStack> for Refusal {
+    fn from(stack: &ErrorStack) -> Self {
+        let errors = stack.errors().iter();
+        let reasons: Vec<_> = errors.filter_map(|error| error.reason()).collect();
+        let kind = if reasons.iter().any(|reason| WEAK_REASONS.contains(reason)) {
+            RefusalKind::Weak
+        } else {
+            RefusalKind::Other
+        };
+
+        let reason = if reasons.is_empty() {
+            stack.to_string()
+        } else {
+            reasons.join(", ")
+        };
+        Refusal { kind, reason }
+    }
+}
+
+impl From<io::Error> for Refusal {
+    fn from(error: io::Error) -> Self {
+        error.downcast().unwrap_or_else(|error| Refusal {
+            kind: RefusalKind::Other,
+            reason: error.to_string(),
+        })
+    }
+}
