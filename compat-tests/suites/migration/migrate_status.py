@@ -62,8 +62,15 @@ def test_a_password_goes_only_to_daemons_that_ask_for_it(daemons, tmp_path, monk
         assert "requires credentials" in migrate("migrate plan", status=4)
         migrate.environment["MESOS_CLI_SECRET"] = "hunter2"
         plan, status = migrate.report("plan"), migrate.report("status")
+
+        migrate = Migrate(tmp_path, master.address)
+        account = 'principal = "ops"\nsecret = "hunter2"\n'
+        migrate.settings.write_text(migrate.settings.read_text() + account)
+        assert migrate.report("plan") == plan
         assert fleet.groups_with_passwords() == []
-    assert of_machines(plan, "not_checked") == {"The daemon does not show /flags to this principal": ["other"]}
+
+    ((text, names),) = of_machines(plan, "not_checked").items()
+    assert "rejects the password" in text and "[agent]" in text and names == ["other"]
     assert builds(status)["same"] == our_build() and builds(status)["other"].startswith("Mesos in Rust")
 
 

@@ -61,7 +61,7 @@ fn of_machine(
         Err(failure) => {
             findings.push(Finding::not_checked(match failure.kind {
                 Kind::Unreachable => "The daemon does not answer",
-                Kind::Denied => "The daemon does not show /flags to this principal",
+                Kind::Denied => missing_access(machine, failure),
                 _ => "The daemon's /flags cannot be read",
             }));
             return findings;
@@ -83,6 +83,25 @@ fn of_machine(
         );
     }
     findings
+}
+
+/// What the user lacks to read a daemon's flags.
+fn missing_access(machine: &Machine, failure: &Failure) -> &'static str {
+    let status = failure.refusal.as_ref().map(|refusal| refusal.status);
+    let server = machine.server.as_ref();
+    let has_password = server.is_some_and(|server| server.access.credential.is_some());
+
+    match (status, machine.daemon()) {
+        (Some(401), _) if !has_password => {
+            "The daemon requires a password: use --principal, or the settings file"
+        }
+        (Some(401), Daemon::Agent) => {
+            "The agent rejects the password: put an account of its --http_credentials under \
+             [agent] in the settings file, and omit --principal"
+        }
+        (Some(401), Daemon::Master) => "The master rejects the password: check its --credentials",
+        _ => "The daemon does not show /flags to this principal: allow it in the ACL view_flags",
+    }
 }
 
 /// The changes between a machine's release and 1.11.0 that users notice.

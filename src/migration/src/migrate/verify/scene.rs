@@ -167,6 +167,13 @@ impl Scene {
     }
 
     pub fn verdicts(&self) -> Vec<(&'static str, Verdict)> {
+        self.findings()
+            .iter()
+            .map(|finding| (finding.kind.name(), finding.verdict))
+            .collect()
+    }
+
+    pub fn findings(&self) -> Vec<super::finding::Finding> {
         let witnesses: HashMap<_, _> = self
             .witness
             .iter()
@@ -179,11 +186,7 @@ impl Scene {
             ended,
             witnesses: &witnesses,
         };
-        evidence
-            .compare()
-            .iter()
-            .map(|finding| (finding.kind.name(), finding.verdict))
-            .collect()
+        evidence.compare()
     }
 }
 

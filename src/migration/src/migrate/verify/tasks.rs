@@ -165,6 +165,14 @@ fn judge_end(task: &Task, end: &Sighting, history: History) -> Option<Judgement>
         .then(|| {
             Undecided.because("TASK_FAILED by a signal, which a restart of its agent may have sent")
         }),
+        (Failed, Some(_)) if EXECUTOR_DIED.contains(&reason) && !was_up && !task.has_executor => {
+            Some(Lost.because(format!(
+                "{status}. The command may have ended while its agent was down: Apache's command \
+                 executor exits a second later, and the result is lost. The task's stderr has the \
+                 exit status: see 'mesos task logs {} --stderr'",
+                task.key.id
+            )))
+        }
         (Failed, Some(_)) if EXECUTOR_DIED.contains(&reason) => unless_own_fault(),
         (Failed, Some(_)) => None,
         (_, Some(cause)) if cause.by_executor => unless_own_fault(),

@@ -43,6 +43,17 @@ fn a_loss_counts_whether_master_or_agent_shows_it() {
 }
 
 #[test]
+fn a_command_executor_that_exited_during_a_restart_points_to_stderr() {
+    let end = run("FAILED", "agent", "EXECUTOR_TERMINATED");
+
+    let text = &Scene::new().restart().end(end.clone()).findings()[0].evidence;
+    assert!(text.contains("while its agent was down") && text.contains("--stderr"));
+
+    let text = &Scene::new().end(end).findings()[0].evidence;
+    assert_eq!(text, "TASK_FAILED REASON_EXECUTOR_TERMINATED");
+}
+
+#[test]
 fn a_custom_executor_may_crash_unless_its_agent_restarts() {
     let crash = || {
         Scene::new()
