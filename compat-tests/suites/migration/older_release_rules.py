@@ -232,3 +232,34 @@ def test_preflight_gives_the_remedy_when_the_last_drained_agent_is_gone(daemons)
     assert "`mesos agent deactivate AGENT` and then `mesos agent reactivate AGENT`" in obstacle
     deactivate_a_new_agent_and("REACTIVATE_AGENT")
     assert obstacles() == []
+
+
+def test_a_previous_secret_prevents_a_rollback_to_releases_that_ignore_it(stand_in, tmp_path):
+    users = tmp_path / "users"
+    entry = {"principal": "ops", "secret": "hunter3", "previous_secret": "hunter2"}
+    users.write_text(json.dumps({"credentials": [entry]}))
+
+    master = ["master", "--registry=in_memory", "--ip=127.0.0.1", f"--port={free_port()}"]
+    agent = agent_flags(stand_in("1.11.0"), free_port(), tmp_path)
+    agent = [*agent, f"--http_credentials=file://{users}"]
+    for flags in [*master, f"--credentials={users}"], agent:
+        for release in "1.11", "0.4":
+            (problem,) = preflight(f"--rollback-to={release}", *flags, status=1)["PROBLEM"]
+            assert "ignores the previous_secret of 'ops'" in problem and "hunter" not in problem
+        preflight("--rollback-to=0.5", *flags, status=0)
+
+
+def test_preflight_names_the_acl_names_that_an_earlier_release_refuses(tmp_path):
+    rule = {"principals": {"type": "ANY"}, "users": {"type": "ANY"}, "comment": "all"}
+    acls = json.dumps({"run_tasks": [rule], "set_quotas": [], "get_weights": []})
+    (tmp_path / "acls").write_text(acls)
+
+    flags = ["master", "--registry=in_memory", "--ip=127.0.0.1", f"--port={free_port()}"]
+    for value in acls, f"file://{tmp_path}/acls":
+        (problem,) = preflight("--rollback-to=0.5", *flags, status=1, MESOS_ACLS=value)["PROBLEM"]
+        assert problem.endswith("remove 'run_tasks[0].comment', 'set_quotas'")
+
+    (problem,) = preflight("--rollback-to=0.4", *flags, f"--acls={acls}", status=1)["PROBLEM"]
+    assert "'get_weights'" in problem
+    for release in "0.6", "1.11":
+        preflight(f"--rollback-to={release}", *flags, f"--acls={acls}", status=0)

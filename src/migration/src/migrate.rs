@@ -3,7 +3,7 @@
 //! The command line is declared in `cli::mesos::migrate`. Settings, credentials, TLS and output are those of `mesos`.
 //! [`fleet`] lists the daemons, and [`survey`] sends requests to all of them.
 
-mod build;
+pub(crate) mod build;
 mod fleet;
 mod next_step;
 mod plan;

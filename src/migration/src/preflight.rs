@@ -7,8 +7,10 @@
 //! what each needs; [`peers`] asks who serves an address; [`libraries`] finds who needs what else Apache
 //! Mesos installed, [`extensions`] the settings that it would not accept. What it prints has no [`secrets`] in it.
 //! [`upgrade`] and [`rollback`] have the rules for each older release. [`tasks`] names those that a restart would end.
-//! [`mounts`] names hidden volumes.
+//! [`mounts`] names hidden volumes. [`tls`] tries handshakes. [`access_files`] checks credentials
+//! and ACLs for a rollback.
 
+mod access_files;
 mod agent;
 mod executors;
 mod extensions;
@@ -22,6 +24,7 @@ mod rollback;
 mod secrets;
 mod settings;
 mod tasks;
+mod tls;
 pub(crate) mod upgrade;
 
 use std::cell::RefCell;
@@ -44,10 +47,13 @@ Otherwise, uses FLAGS and the MESOS_* environment variables as the daemon would.
 
 For an agent, it names the tasks that the restart would end. Tasks of frameworks without checkpointing are warnings.
 
+With TLS, it tries handshakes as a server and with the daemon's peers, including executors.
+
 With -o json or --output=json, it prints one JSON object.
 
 With --rollback-to, such as --rollback-to=1.7, it also reports what keeps that release of Apache Mesos (1.4 to 1.11)
-or of Mesos in Rust (0.1 to 0.5) from taking over from this release. The rules are those of its last patch release.
+or of Mesos in Rust (0.1 to 0.6) from taking over from this release.
+The rules are those of its last patch release.
 
 Exit status: 0 if it would start, 1 if there are problems, 2 if the check could not be run.
 ";
@@ -55,7 +61,7 @@ Exit status: 0 if it would start, 1 if there are problems, 2 if the check could 
 const ROLLBACK_TO: &str = "--rollback-to=";
 
 /// The minor number of the last release of Mesos in Rust for which `--rollback-to` has rules.
-const LAST_OWN_TARGET: u32 = 5;
+const LAST_OWN_TARGET: u32 = 6;
 
 /// What was found, in order.
 #[derive(Debug, Default)]
@@ -171,6 +177,7 @@ pub fn main() -> ExitCode {
         rollback::check_release(target, &mut report);
     }
     upgrade::check_credentials(&given, &mut report);
+    access_files::check(&given, rollback_to, &mut report);
     match argv[0].as_str() {
         "mesos-master" => runtime.block_on(master::check(argv, rollback_to, &mut report)),
         "mesos-agent" => runtime.block_on(agent::check(argv, rollback_to, &mut report)),

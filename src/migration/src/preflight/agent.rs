@@ -10,7 +10,7 @@ use agent_core::{Agent, Effect, Event, Time};
 use libprocess::Address;
 use stout::Release;
 
-use super::{Report, extensions, flags, forks, mounts, peers, rollback, tasks, upgrade};
+use super::{Report, extensions, flags, forks, mounts, peers, rollback, tasks, tls, upgrade};
 
 /// Checks the flags `argv`, and what they point at.
 pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut Report) {
@@ -56,10 +56,12 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         Err(text) => return report.problem(text),
     };
     let address = place.advertised;
+    let tls = tls::Check::new(&place, rollback_to, report);
     let running = upgrade::check_predecessor(&place, upgrade::OF_AGENT, report).await;
     if let Some((answered, version)) = &running {
         report.warn(format!(
-            "version {version} serves {address}: stop that agent before you start this one"
+            "version {version} serves {address}: replace that agent with one quick restart. \
+             A job under Apache's command executor fails if it ends while no agent runs"
         ));
         let daemon = daemon::forks::Daemon::Agent;
         let docker_cni = flags.network.docker_cni;
@@ -81,6 +83,11 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
                 .iter()
                 .for_each(|leader| report.fine(format!("the leading master is {leader}")));
             upgrade::check_masters(place, leader, report).await;
+
+            if let Some(tls) = &tls {
+                tls.run(peers::masters(place).await, report).await;
+                tls.new_executors(&flags, report).await;
+            }
         }
         Err(error) => report.problem(error),
     }
@@ -92,6 +99,10 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     }
     match recovery::inspect(work_dir, &flags.directories.runtime_dir) {
         Ok(found) => {
+            if let Some((tls, agent)) = tls.as_ref().zip(found.slave.as_ref()) {
+                tls.running_executors(agent, &flags, report).await;
+            }
+
             rollback::check_drain(&found, rollback_to, report);
             check_recovery(&flags, core, address, found, report);
         }

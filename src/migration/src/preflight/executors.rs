@@ -1,6 +1,6 @@
 //! The executors of an agent as `/proc` shows them, and what would kill them together with the agent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use launch::program::Call;
@@ -22,11 +22,14 @@ pub type Key = (String, String);
 
 /// A running executor.
 pub struct Executor {
+    pub pid: u32,
     pub checkpoint: bool,
     /// The value of `--recovery_timeout` at its launch.
     pub recovery_timeout: Option<String>,
     pub is_in_agents_container: bool,
     pub killing_unit: Option<String>,
+    /// It starts a TLS relay for each connection, as executors did until release 0.6.0.
+    pub starts_relays: bool,
 }
 
 struct Process {
@@ -45,6 +48,7 @@ pub fn find(agent_id: &str) -> BTreeMap<Key, Executor> {
         .keys()
         .filter_map(|pid| Some((*pid, membership(*pid, agent_id)?)))
         .collect();
+    let relay_parents = parents_of_single_relays(&processes);
     let (mut executors, mut verdicts) = (BTreeMap::new(), BTreeMap::new());
     for (pid, (key, variables)) in &members {
         // Tasks inherit their executor's variables.
@@ -60,14 +64,23 @@ pub fn find(agent_id: &str) -> BTreeMap<Key, Executor> {
                 .or_insert_with(|| kills_with_agent(unit, &processes))
         };
         let executor = Executor {
+            pid: *pid,
             checkpoint: variables["MESOS_CHECKPOINT"] == "1",
             recovery_timeout: variables.get("MESOS_RECOVERY_TIMEOUT").cloned(),
             is_in_agents_container: is_in_agents_container(*pid, &processes),
             killing_unit: service(&read(*pid, "cgroup")).filter(kills),
+            starts_relays: relay_parents.contains(pid),
         };
         executors.insert(key.clone(), executor);
     }
     executors
+}
+
+fn parents_of_single_relays(processes: &Processes) -> BTreeSet<u32> {
+    let relays = processes.iter().filter(|(pid, process)| {
+        process.name == "mesos-tls-relay" && read(**pid, "cmdline").contains("\0connect\0")
+    });
+    relays.map(|(_, relay)| relay.parent).collect()
 }
 
 /// Empty if the process is gone or is another user's.

@@ -9,7 +9,7 @@ use proto::mesos::internal::Registry as Contents;
 use state_store::{Log, LogConfig, LogStorage, State};
 use stout::Release;
 
-use super::{Report, extensions, flags, forks, peers, rollback, upgrade};
+use super::{Report, extensions, flags, forks, peers, rollback, tls, upgrade};
 
 /// How often a directory is copied in which somebody writes.
 const COPIES: usize = 5;
@@ -67,6 +67,33 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     if let Some(target) = rollback_to {
         rollback::check_agents(&leader, target, report).await;
     }
+
+    if let Some(tls) = place.and_then(|place| tls::Check::new(&place, rollback_to, report)) {
+        let zk = flags.election.zk.as_ref().map(|zk| zk.value.as_str());
+        let peers = find_peers(&leader, zk, report).await;
+        tls.run(peers, report).await;
+    }
+}
+
+/// The programs to which this master would connect.
+async fn find_peers(
+    leader: &str,
+    zk: Option<&str>,
+    report: &Report,
+) -> Vec<(&'static str, String)> {
+    let members = peers::members(leader).await;
+    if members.is_none() && peers::listens(leader).await {
+        report.warn(format!(
+            "not checked: TLS with agents and schedulers, which {leader} does not list. \
+             Run mesos-preflight on every agent before you restart this master"
+        ));
+    }
+
+    let mut found = members.unwrap_or_default();
+    if let Some(zk) = zk {
+        found.extend(peers::masters(zk).await);
+    }
+    found
 }
 
 async fn check_registry(path: &Path, rollback_to: Option<Release>, report: &mut Report) {

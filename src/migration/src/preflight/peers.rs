@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
-use client::{Access, Failure, Server};
+use client::{Access, Connector, Failure, Server};
 use daemon::forks::Daemon;
 use proto::mesos::MasterInfo;
+use serde::Deserialize;
 use zookeeper::MasterDetector;
+
+use super::tls;
 
 /// How long others may take to answer.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -22,10 +25,17 @@ impl std::fmt::Display for Master {
     }
 }
 
-/// No credentials, and TLS as the daemon's environment says.
+/// No credentials, so any connection will do. [`tls`] checks the daemon's real settings.
 fn access() -> Access {
+    let connector = tls::settings().and_then(|config| {
+        let mut lenient = tls::without_verification(&config).at_lowest_security_level();
+        lenient.support_downgrade = true;
+        Connector::new(&lenient).ok()
+    });
+
     Access {
         timeout: Some(PATIENCE),
+        tls: connector.map(Connector::without_warning),
         ..Access::default()
     }
 }
@@ -59,8 +69,8 @@ pub async fn check_place(place: &str) -> Result<(), zookeeper::DetectorError> {
     MasterDetector::create(place, PATIENCE).await.map(drop)
 }
 
-/// The leading master by what `--master` or `--zk` say; an error says why it is not known.
-pub async fn leader(place: &str) -> Result<Master, String> {
+/// The leader's address by what `--master` or `--zk` say; an error says why it is not known.
+async fn leader_address(place: &str) -> Result<String, String> {
     let mut detector = MasterDetector::create(place, PATIENCE)
         .await
         .map_err(|error| error.to_string())?;
@@ -73,7 +83,12 @@ pub async fn leader(place: &str) -> Result<Master, String> {
     let leader = leader
         .map_err(|error| error.to_string())?
         .ok_or("no leading master is elected")?;
-    let address = address_of(&leader);
+    Ok(address_of(&leader))
+}
+
+/// The leading master, if it answers.
+pub async fn leader(place: &str) -> Result<Master, String> {
+    let address = leader_address(place).await?;
     match version(&address).await {
         Some(version) => Ok(Master { address, version }),
         None => Err(format!("the leading master, {address}, does not answer")),
@@ -108,6 +123,42 @@ pub async fn agents(leader: &str) -> Option<Vec<(String, String)>> {
             .map(|agent| (agent.hostname, agent.version))
             .collect(),
     )
+}
+
+/// The kind and address of each master at `place`, whether or not it answers.
+pub async fn masters(place: &str) -> Vec<(&'static str, String)> {
+    let (leader, candidates) = tokio::join!(leader_address(place), candidates(place));
+    let others = candidates.into_iter().map(|master| master.address);
+
+    let addresses = leader.into_iter().chain(others);
+    addresses.map(|address| ("master", address)).collect()
+}
+
+/// The kind and PID of each agent and scheduler driver to which the leader connects. `None` if it
+/// does not list them.
+pub async fn members(leader: &str) -> Option<Vec<(&'static str, String)>> {
+    #[derive(Deserialize)]
+    struct Summary {
+        slaves: Vec<Member>,
+        frameworks: Vec<Member>,
+    }
+
+    #[derive(Deserialize)]
+    struct Member {
+        pid: Option<String>,
+        active: bool,
+    }
+
+    let leader = server(Daemon::Master, leader);
+    let summary: Summary = ask(leader.get("/master/state-summary")).await?;
+
+    let mut members = Vec::new();
+    for (kind, listed) in [("agent", summary.slaves), ("scheduler", summary.frameworks)] {
+        // Another program may have the address of a disconnected one by now.
+        let active = listed.into_iter().filter(|member| member.active);
+        members.extend(active.filter_map(|member| Some((kind, member.pid?))));
+    }
+    Some(members)
 }
 
 fn address_of(leader: &MasterInfo) -> String {

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
+use libprocess::tls::TlsConfig;
 use libprocess::{Address, Config, Node};
 use stout::Release;
 
-use super::{Report, flags, peers};
+use super::{Report, flags, peers, tls};
 
 /// Changes that users notice, with the release that made them.
 pub type Changes = &'static [(Release, &'static str)];
@@ -62,9 +63,16 @@ impl Place {
             config.port
         );
         let port = config.advertise_port.unwrap_or(config.port);
-        let node = Node::bind(Config { port: 0, ..config })
-            .await
-            .map_err(|error| error.to_string())?;
+
+        // `tls::Check` reports the errors in those settings.
+        let tls = TlsConfig::default();
+        let node = Node::bind(Config {
+            port: 0,
+            tls,
+            ..config
+        })
+        .await
+        .map_err(|error| error.to_string())?;
         Ok(Place {
             advertised: Address {
                 port,
@@ -90,7 +98,17 @@ pub(super) async fn check_predecessor(
             return Some((address, version));
         }
     }
-    if peers::listens(&place.local).await {
+    if !peers::listens(&place.local).await {
+        return None;
+    }
+
+    if tls::settings().is_some() {
+        report.warn(format!(
+            "not checked: the changes since the running release, because {} does not tell its \
+             version with these TLS settings",
+            place.local
+        ));
+    } else {
         report.warn(format!(
             "a program listens on {}, but its version cannot be read; check the TLS settings. Assuming Mesos {}",
             place.local,

@@ -1,0 +1,199 @@
+//! TLS between an agent and its executors, which have their own settings.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use agent::flags::AgentFlags;
+use agent_core::recovered::{RecoveredRun, RecoveredSlave};
+use cli::mesos::output::escaped;
+use libprocess::Config;
+use libprocess::tls::trial::{Target, Trial};
+use libprocess::tls::{HostnameValidation, RefusalKind, Tls, TlsConfig};
+
+use super::diagnosis::{Outcome, diagnose};
+use super::{Check, PeerTrial, address_in, rollback};
+use crate::preflight::settings::Settings;
+use crate::preflight::{Report, executors};
+
+const FLAG: &str = "--executor_environment_variables";
+
+/// The most that `--executor_reregistration_timeout` allows.
+const LONGEST_REREGISTRATION: Duration = Duration::from_secs(15);
+
+impl Check {
+    /// Tries the settings that the agent gives to new executors.
+    pub async fn new_executors(&self, flags: &AgentFlags, report: &mut Report) {
+        let variables = flags.executors.environment().into_iter().flatten();
+        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let Some(config) = tls_settings(variables.collect()) else {
+            return;
+        };
+
+        let origin = format!("LIBPROCESS_SSL_CIPHERS in {FLAG}");
+        let config = rollback::check(config, &origin, self.rollback_to, report);
+
+        let peer = format!("new executors (their settings are in {FLAG})");
+        let Some(config) = with_files_of(std::process::id(), config) else {
+            return report.warn(format!("not checked: TLS with {peer}: files are missing"));
+        };
+
+        let trial = self.serving(config.clone(), self.ip);
+        if self.try_all(vec![(peer.clone(), trial)], report).await == 0 {
+            return;
+        }
+
+        // The agent also connects to v0 executors. Whether any will run, and at which address, is
+        // unknown, so only the failure that is new in this build is certain.
+        let trial = self.as_client(Target::Local(Box::new(config), self.ip));
+        match diagnose(trial).await {
+            Outcome::Fails(failure) if self.is_new(failure.kind, flags).await => {
+                self.tell(&peer, &failure, report);
+            }
+            Outcome::Fails(failure) if !flags.executors.http_command_executor => {
+                report.warn(failure.describe(&peer));
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether the running agent accepts command executors that this build would refuse.
+    async fn is_new(&self, kind: RefusalKind, flags: &AgentFlags) -> bool {
+        match kind {
+            _ if flags.executors.http_command_executor => false,
+            RefusalKind::Weak => true,
+            RefusalKind::NoReverseDns => !self.replaces_apache().await,
+            _ => false,
+        }
+    }
+
+    /// Tries the executors that must reconnect after the restart.
+    pub async fn running_executors(
+        &self,
+        agent: &RecoveredSlave,
+        flags: &AgentFlags,
+        report: &mut Report,
+    ) {
+        let processes = executors::find(&agent.id.to_string());
+        if processes.values().any(|process| process.starts_relays) {
+            warn_of_slow_relays(flags, report);
+        }
+
+        let mut trials = Vec::new();
+        for framework in &agent.frameworks {
+            for executor in &framework.executors {
+                let key = (framework.id.to_string(), executor.id.to_string());
+                let mut runs = executor.runs.iter().filter(|run| !run.completed);
+                let run = runs.find(|run| executor.latest.as_ref() == Some(&run.id));
+
+                if let Some((run, process)) = run.zip(processes.get(&key)) {
+                    let name = format!("the running executor '{}' of {}", key.1, key.0);
+                    trials.extend(self.reconnection(&escaped(&name), process.pid, run, report));
+                }
+            }
+        }
+
+        let earlier_problems = report.problems.len();
+        self.try_all(trials, report).await;
+        if report.problems.len() > earlier_problems {
+            report.warn(
+                "a restart ends the tasks of executors that cannot reconnect. Running executors \
+                 keep their variables: if the remedy changes those, drain the agent first",
+            );
+        }
+    }
+
+    fn reconnection(
+        &self,
+        name: &str,
+        pid: u32,
+        run: &RecoveredRun,
+        report: &Report,
+    ) -> Vec<PeerTrial> {
+        let process = Settings::of_process(pid).ok();
+        let variables = process.map(|found| found.environment).unwrap_or_default();
+        if run.http && variables.contains_key("MESOS_DOMAIN_SOCKET") {
+            return Vec::new();
+        }
+
+        let agent_pid = variables.get("MESOS_SLAVE_PID");
+        let agent = agent_pid.and_then(|pid| address_in(pid));
+        let config = tls_settings(variables);
+        if config.is_none() && self.config.support_downgrade {
+            return Vec::new();
+        }
+
+        // A restarted agent connects to a v0 executor first.
+        let mut trials = Vec::new();
+        let listener = run.libprocess_pid.as_ref().map(ToString::to_string);
+        if let Some(address) = listener.as_deref().and_then(address_in) {
+            let trial = self.as_client(Target::Listener(address));
+            trials.push((format!("{name}, at {address},"), trial));
+        }
+
+        let Some((config, agent)) = config.zip(agent) else {
+            return trials;
+        };
+
+        // It has connected before, so its own OpenSSL accepts the certificates' strength.
+        let config = with_files_of(pid, config.at_lowest_security_level());
+        match config.filter(|config| Tls::new(config).is_ok()) {
+            Some(config) => trials.push((name.to_owned(), self.serving(config, agent.ip()))),
+            None => report.warn(format!(
+                "not checked: TLS from {name}: its certificate or key cannot be loaded"
+            )),
+        }
+        trials
+    }
+
+    /// The agent at `ip` as the server of an executor.
+    fn serving(&self, client: TlsConfig, ip: IpAddr) -> Trial {
+        // In this scheme a server checks no name. The executor may have another address than `ip`.
+        let agent = TlsConfig {
+            hostname_validation_scheme: HostnameValidation::OpenSsl,
+            ..self.config.clone()
+        };
+
+        let server = Target::Local(Box::new(agent), ip);
+        Trial { client, server }
+    }
+}
+
+fn warn_of_slow_relays(flags: &AgentFlags, report: &Report) {
+    if flags.executors.executor_reregistration_timeout.to_std() < LONGEST_REREGISTRATION {
+        report.warn(
+            "running executors of release 0.6.0 or earlier start a TLS relay to reconnect, so a \
+             restart may end their tasks that are at a CPU limit: \
+             set --executor_reregistration_timeout=15secs",
+        );
+    }
+}
+
+fn tls_settings(variables: BTreeMap<String, String>) -> Option<TlsConfig> {
+    Some(Config::from_vars(variables).ok()?.tls).filter(|config| config.enabled)
+}
+
+/// Resolves the paths as that process does. `None` if a file is missing, or could block a read.
+fn with_files_of(pid: u32, mut config: TlsConfig) -> Option<TlsConfig> {
+    let paths = [
+        &mut config.cert_file,
+        &mut config.key_file,
+        &mut config.ca_file,
+        &mut config.ca_dir,
+    ];
+
+    for path in paths.into_iter().flatten() {
+        let base = if path.starts_with('/') {
+            "root"
+        } else {
+            "cwd/"
+        };
+        *path = format!("/proc/{pid}/{base}{path}");
+
+        if !Path::new(path).is_file() && !Path::new(path).is_dir() {
+            return None;
+        }
+    }
+    Some(config)
+}
