@@ -79,6 +79,7 @@ basic_test_packages() {
   need curl curl
   need openssl openssl
   need ps procps
+  need ss iproute2
   want unzip unzip
   want java default-jre-headless
   want /usr/share/java/zookeeper.jar zookeeper
@@ -100,7 +101,7 @@ install_command() { # Debian packages...
   if has apt-get; then
     echo "  sudo apt-get update && sudo apt-get install --no-install-recommends $*"
   elif has dnf && [ ${#essential[@]} -gt 0 ]; then
-    echo "  sudo dnf install gcc pkgconf openssl openssl-devel python3 /usr/bin/curl procps-ng"
+    echo "  sudo dnf install gcc pkgconf openssl openssl-devel python3 curl procps iproute"
   else
     echo "  (your system's equivalents of Debian's $*)"
   fi
