@@ -14,12 +14,13 @@ from formats.machine import own_network
 from . import dockerd, secured
 from .batch import Json
 from .cgroups import why_not
-from .cluster import BIN_DIR, REPOSITORY
+from .cluster import BIN_DIR, CACHE, REPOSITORY
 from .dockerd import IMAGE
 
 # What Python needs, and the program of the executor.
 HOST_FILES = [{"host_path": path, "container_path": path, "mode": "RO"} for path in sorted(
-    {"/usr", "/lib", "/lib64", "/bin", str(REPOSITORY), os.path.realpath(sys.prefix), sys.base_prefix})]
+    {"/usr", "/lib", "/lib64", "/bin", str(REPOSITORY), str(CACHE.resolve()),
+     os.path.realpath(sys.prefix), sys.base_prefix})]
 HOST_FILES += [{"host_path": str(file), "container_path": str(file), "mode": "RO"}
                for file in secured.executor_files()]
 REASON = why_not() or dockerd.why_not()
@@ -49,10 +50,8 @@ def container(volumes: Any = (), more: Any = None, **info: Any) -> Json:
 
 def make_mesos_image(name: str) -> None:
     """For `--docker_mesos_image`."""
-    files = [shutil.which("docker"), BIN_DIR / "mesos-docker-executor"]
-    if secured.ENABLED:
-        files += [BIN_DIR / "mesos-tls-relay", *secured.executor_files()]
-    dockerd.make_image(name, files)
+    programs = [BIN_DIR / program for program in ("mesos-docker-executor", *secured.HELPERS)]
+    dockerd.make_image(name, [shutil.which("docker"), *programs, *secured.executor_files()])
 
 
 def text_of(path: pathlib.Path) -> bytes:

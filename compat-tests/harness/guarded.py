@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from . import cluster as clusters
-from . import http, messages
+from . import http, messages, secured
 from .cgroups import why_not
 from .cluster import under
 from .ports import free_port
@@ -107,7 +107,7 @@ class Guarded:
             return clusters.THEIR_HELPERS
         if all(above.stat().st_mode & 1 for above in (clusters.BIN_DIR.resolve() / "any").parents):
             return clusters.BIN_DIR
-        for name in clusters.Cluster.HELPERS:
+        for name in clusters.Cluster.HELPERS + secured.HELPERS:
             shutil.copy(clusters.BIN_DIR / name, self.directory)
         return self.directory
 

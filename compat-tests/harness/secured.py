@@ -28,6 +28,8 @@ OPERATOR = "operator"
 FRAMEWORK = "p"  # the principal that suites put in their reservations and volumes
 AGENT = "agent"
 
+#: What executors need in addition: programs in their own directory, and files of `files`.
+HELPERS = ["mesos-tls-relay"] if ENABLED else []
 EXECUTOR_FILES = ["root", "executor", "executor.key"]
 
 #: The operator may do everything, and the other principals only this.

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from . import http, messages, pki
+from . import http, messages, pki, secured
 from .batch import Batch, Json
 from .cluster import BIN_DIR, Cluster, OurMaster, with_openssl
 from .own_cluster import MASTER_FLAGS, OwnCluster
@@ -39,6 +39,7 @@ class TlsCluster(OwnCluster):
     """
 
     def __init__(self, daemons: Callable[[Any], Any], directory: pathlib.Path) -> None:
+        secured.needs_open_cluster("the case has certificates of its own")
         self.daemons = daemons
         self.directory = directory
         for ca in ("old", "new", "third"):

@@ -160,6 +160,7 @@ def test_a_disk_that_could_not_be_made_is_raw_storage_again(cluster, offer):
     assert disks(offered(scheduler, since)["resources"]) == disks(given["resources"])
 
 
+@pytest.mark.open_cluster("the recorded reservation has no principal")
 def test_disks_are_reserved_at_once(cluster, offer, golden):
     provider, scheduler, given = offer
     raw, since = disks(given["resources"])[0], scheduler.mark()

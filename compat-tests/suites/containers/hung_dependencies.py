@@ -134,6 +134,7 @@ def test_a_hung_disk_stops_no_operation_quota_or_cleanup(site):
     assert site.finish(waiting) == "kept"
 
 
+@pytest.mark.open_cluster("its clients are plain sockets")
 def test_requests_for_files_of_a_hung_volume_delay_no_other_request(site):
     remote, _ = site.volume(path_disk(site.share.path))
     sandbox = site.running("echo remote > data/file && echo local > file", disks=(remote,))

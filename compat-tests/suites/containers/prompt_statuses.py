@@ -134,6 +134,7 @@ def test_a_failed_del_holds_a_port_until_the_mapping_plugin_has_succeeded(tmp_pa
         node.logs("Managed to clean up")
 
 
+@pytest.mark.open_cluster("ACLs cannot refuse an executor that has a token")
 def test_an_exit_is_reported_although_wait_is_refused():
     nobody = [{"principals": {"type": "ANY"}, "users": {"type": "NONE"}}]
     with linux_agent(acls=json.dumps({"wait_nested_containers": nobody})) as node:

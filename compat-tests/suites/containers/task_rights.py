@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from harness import guarded, http
+from harness import guarded, http, secured
 from harness.guarded import NOBODY, REASON, image, sandbox_path, secret, with_volumes
 from harness.ports import free_port
 from harness.v1_scheduler import V1Scheduler
@@ -132,7 +132,8 @@ def test_the_token_of_an_executor_launches_nothing_as_another_user(tmp_path):
 def test_no_secret_is_an_argument_of_the_helper(site):
     helpers, noting = site.agent.flags["launcher_dir"], site.directory / "noting"
     noting.mkdir()
-    shutil.copy(helpers / "mesos-executor", noting)
+    for name in "mesos-executor", *secured.HELPERS:
+        shutil.copy(helpers / name, noting)
     (noting / "mesos-containerizer").write_text(f'#!/bin/sh\necho "$@"\nexec {helpers}/mesos-containerizer "$@"\n')
     (noting / "mesos-containerizer").chmod(0o755)
     with guarded.started("posix", launcher_dir=noting) as noted:
