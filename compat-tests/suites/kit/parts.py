@@ -4,6 +4,7 @@ import os
 import pathlib
 import shutil
 import subprocess
+import sys
 
 import pytest
 
@@ -39,6 +40,8 @@ class Clone:
         for name, text in (files | {f"compat-tests/suites/example/{name}.py": text for name, text in dict(suites).items()}).items():
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / name).write_text(text)
+        for module in ("backports.py", "python_environment.py"):
+            shutil.copy(REPOSITORY / "compat-tests" / module, self.root / "compat-tests")
         self.git("init")
         self.commit()
 
@@ -51,7 +54,9 @@ class Clone:
         self.git("commit", "--allow-empty", "--message=next")
 
     def run(self, script, *words, **variables):
-        environment = dict(os.environ, PARTS_DIR=str(self.results), **variables)
+        # On Python 3.10, only the tests' environment has a TOML parser.
+        path = f"{sys.prefix}/bin:{os.environ['PATH']}"
+        environment = dict(os.environ, PATH=path, PARTS_DIR=str(self.results), **variables)
         done = subprocess.run([self.root / "scripts" / script, *words], env=environment, capture_output=True, text=True)
         return done.returncode, done.stdout + done.stderr
 

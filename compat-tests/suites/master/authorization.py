@@ -7,7 +7,7 @@ import urllib.parse
 
 import pytest
 
-from harness import cluster as clusters
+from harness import cluster as clusters, privileges
 from harness import http
 from harness.golden import steady
 from harness.messages import scalar
@@ -147,7 +147,7 @@ def test_a_framework_moves_to_roles_that_it_may_use(schedulers, golden):
 def test_tasks_run_as_users_that_their_framework_may_use(agents, schedulers, golden):
     # upstream: MasterAuthorizationTest.AuthorizedTask, MasterAuthorizationTest.UnauthorizedTask, MasterAuthorizationTest.UnauthorizedTaskGroup
     agents(task_reply="TASK_RUNNING")
-    scheduler = schedulers(**framework_of("guest", ["open"])).subscribe()
+    scheduler = schedulers(user="root", **framework_of("guest", ["open"])).subscribe()
     offer = scheduler.offers()[0]
     tasks = [task("default", offer), task("nobody", offer, command={"value": "true", "user": "nobody"}),
              task("daemon", offer, command={"value": "true", "user": "daemon"}), task("invalid", offer, cpus=1000, command={"value": "true", "user": "daemon"})]
@@ -436,6 +436,7 @@ def own_agent(request, target, tmp_path_factory):
 
 
 @pytest.mark.needs("mesos-agent", "mesos-executor", "mesos-containerizer")
+@privileges.needs(privileges.USERS)
 def test_readers_of_an_agent_see_what_they_may_see(own_agent, golden):
     # upstream: SlaveAuthorizerTest.FilterStateEndpoint, SlaveAuthorizerTest.ViewFlags
     master, agent = own_agent
@@ -476,6 +477,7 @@ def test_readers_of_an_agent_see_what_they_may_see(own_agent, golden):
 
 @pytest.mark.ours_only("an agent that the native driver starts within its process has the lists of its master, which decides before, and shows files to everybody")
 @pytest.mark.needs("mesos-agent", "mesos-executor", "mesos-containerizer")
+@privileges.needs(privileges.USERS)
 def test_an_agent_has_the_last_word_on_users_and_sandboxes(own_agent):
     # upstream: SlaveAuthorizerTest.AuthorizeRunTaskOnAgent, AuthorizationTest.SandBoxAccess
     master, agent = own_agent

@@ -7,7 +7,7 @@ import tarfile
 
 import pytest
 
-from harness import http, images
+from harness import http, images, privileges
 from harness.cgroups import ROOT, no_cgroup_is_left, why_not  # noqa: F401
 from harness.cluster import Cluster, OurAgent
 from harness.long import long
@@ -16,7 +16,10 @@ from harness.v1_scheduler import V1Scheduler
 from harness.waiting import eventually
 from suites.migration.support.gate import FAILED, UNDECIDED, Migration
 
-pytestmark = pytest.mark.needs("mesos", "mesos-migrate", *Cluster.HELPERS)
+pytestmark = [
+    pytest.mark.needs("mesos", "mesos-migrate", *Cluster.HELPERS),
+    privileges.needs(privileges.USERS),  # The canary's default user is part of the subject.
+]
 CANARY = [("canary", "mesos-migrate-canary")]
 
 

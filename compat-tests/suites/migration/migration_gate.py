@@ -7,6 +7,7 @@ import signal
 
 import pytest
 
+from harness.identity import USER
 from harness import cluster as clusters
 from harness import http
 from harness.cli import Mesos
@@ -70,7 +71,8 @@ def test_a_busy_cluster_passes_across_a_restart_of_its_agent(site):
     site.stop_agent()
     assert site.verify(UNDECIDED, "")["undecided"] == [("agent", site.agent_id)]
     site.agent.start(wait=False)
-    assert site.verify(0, "--wait=3m --canary --canary-role=dev --canary-user=root") == {"expected_losses": [("task", "exposed")]}
+    options = f"--wait=3m --canary --canary-role=dev --canary-user={USER}"
+    assert site.verify(0, options) == {"expected_losses": [("task", "exposed")]}
     assert site.report["canary_passed"] == [site.agent_id]
 
 

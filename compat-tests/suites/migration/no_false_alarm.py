@@ -11,6 +11,7 @@ import time
 
 import pytest
 
+from harness.identity import USER
 from harness import http
 from harness.chance import randomness
 from harness.cluster import Cluster
@@ -102,7 +103,7 @@ class Day:
         end = time.monotonic() + seconds
         self.gate.snapshot()
         getattr(self, step)()
-        self.ask_gate(step, "--wait=2m --canary")
+        self.ask_gate(step, f"--wait=2m --canary --canary-user={USER}")
         while True:
             is_last = time.monotonic() >= end and self.web.is_settled()
             self.ask_doctor(step)

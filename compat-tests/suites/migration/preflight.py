@@ -120,6 +120,8 @@ def test_a_registry_that_is_damaged_is_a_problem(tmp_path):
     (["--isolation=network/port_mapping"], "use network/cni"),
 ], ids=["no XFS", "project range", "group range", "aufs", "port mapping"])
 def test_the_agent_refuses_disks_ranges_and_backends_for_the_reason_that_preflight_gives(tmp_path, flags, problem):
+    if any("disk/xfs" in flag for flag in flags):
+        privileges.require(privileges.USERS)  # Without root, that is the first refusal.
     usual = dict(master="127.0.0.1:1", ip="127.0.0.1", port=0, work_dir=tmp_path, launcher="posix", launcher_dir=BIN_DIR)
     arguments = flags_of(usual | dict(flag.removeprefix("--").split("=") for flag in flags))
     assert any(problem in text for text in preflight("agent", *arguments, status=1)["PROBLEM"])

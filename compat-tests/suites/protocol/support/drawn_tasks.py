@@ -5,10 +5,12 @@ import shlex
 import sys
 import uuid as uuids
 
+from harness import identity, privileges
 from harness.cluster import REPOSITORY
 from harness.messages import ranges, resources, scalar
 
 LONG = "exec sleep 1000"
+USERS = ["root", "nobody", "daemon"] if privileges.allowed(privileges.USERS) else [identity.USER]
 QUICK = ["true", "false", "exit 3", "no-such-program-anywhere", "kill -9 $$", "kill -6 $$", "kill -15 $$", "echo out; echo err >&2", "pwd", "umask; id -un; ulimit -n",
          "mkdir -p a/b; echo x > a/b/c; chmod 700 a; ln -s a link", "echo $MESOS_TASK_ID $OWN; exit 1", "sleep 1000 & exit 0", "ls -A", *["env | grep -v ^MESOS_NATIVE_ | sort > environment"] * 2]
 # Late enough that the task's command runs: what is killed before has another last status.
@@ -49,7 +51,7 @@ class Drawn:
         if not text and r.random() < 0.1:
             command = {"shell": False, "value": r.choice(["no-such-program", "pwd", "/tmp", ""])}
         return dict(command) | self.maybe(0.4, self.environment()) | self.maybe(0.25, {"uris": [self.uri() for _ in range(r.randint(1, 2))]}) | self.maybe(
-            0.2, {"user": r.choice(["root", "nobody", "daemon", "no-such-user", ""])})
+            0.2, {"user": r.choice([*USERS, "no-such-user", ""])})
 
     def health_check(self):
         r = self.random
