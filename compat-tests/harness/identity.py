@@ -11,7 +11,10 @@ FRAMEWORK_CREDENTIALS = os.environ.get("COMPAT_FRAMEWORK_CREDENTIALS", "")  # if
 AGENT_CREDENTIALS = os.environ.get("COMPAT_AGENT_CREDENTIALS", "")  # if agents have another HTTP password
 # The kit's default is root: the current user may not exist on somebody else's machines.
 IS_KIT = "COMPAT_INSTALLED" in os.environ or "COMPAT_MASTERS" in os.environ
-USER = os.environ.get("COMPAT_USER") or ("root" if IS_KIT else pwd.getpwuid(os.getuid()).pw_name)
+# Executors of the tests import this too, as root in images that have no user database.
+IS_ROOT = IS_KIT or os.getuid() == 0
+USER = os.environ.get("COMPAT_USER") or (
+    "root" if IS_ROOT else pwd.getpwuid(os.getuid()).pw_name)
 NAME = os.environ.get("COMPAT_NAME", "")
 READ_ONLY = "COMPAT_READ_ONLY" in os.environ
 VERSION = os.environ.get("COMPAT_VERSION", "1.11.0")  # of a cluster or a build of others
