@@ -145,7 +145,8 @@ def test_the_credential_is_the_frameworks(target, start_cluster, tmp_path):
     assert "--principal 'ann'" in mesos("run --principal bob --name web --replicas 1 -- sleep 600", status=1)
 
 
-def test_a_missing_permission_is_named(target, start_cluster, tmp_path):
+@pytest.mark.ours_only("the agent from PyPI does not authenticate /files")
+def test_a_missing_permission_is_named(start_cluster, tmp_path):
     denied = {"register_frameworks": "roles", "run_tasks": "users", "view_frameworks": "users",
               "access_sandboxes": "users"}
     # Each principal is named after what it lacks.
@@ -157,11 +158,9 @@ def test_a_missing_permission_is_named(target, start_cluster, tmp_path):
 
     both = {"acls": json.dumps(acls), "authenticate_http_readonly": "true"}
     of_master = both | {"credentials": tmp_path / "masters"}
-    # Apache's agent shares its process and its flags with an idle master.
-    of_agent = of_master if target == "upstream" else both
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(http, "CREDENTIALS", "run_tasks:open")
-        site = start_cluster(target, of_master, http_credentials=tmp_path / "agents", **of_agent)
+        site = start_cluster("ours", of_master, http_credentials=tmp_path / "agents", **both)
     mesos = Mesos(tmp_path, site.master.address)
     mesos.environment["MESOS_CLI_SECRET"] = "open"
 
