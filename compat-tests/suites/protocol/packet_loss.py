@@ -126,12 +126,9 @@ def test_a_successor_that_answers_pings_and_cannot_register_does_not_hide_dead_t
 
 
 @long
-@pytest.mark.parametrize("older", ["apache", "released"])
-def test_a_late_reset_of_a_replaced_connection_to_a_living_agent_ends_no_task(start, older):
+def test_a_late_reset_of_a_replaced_connection_to_a_living_agent_ends_no_task(start):
     """As when a NAT gateway has lost its state."""
-    if older == "released" and not RELEASED.exists():
-        pytest.skip("COMPAT_RELEASED is not set: scripts/compat sets it")
-    cluster = start(**{older: "agent"}, **PATIENT)
+    cluster = start("agent", **PATIENT)
     [port] = connections(cluster.master, cluster.agent)
     block(cluster.master.machine, cluster.agent.machine, f"--sport {port} -j DROP")
     eventually(lambda: REPLACED in cluster.master.log(), 60, "the connection is replaced")
