@@ -291,6 +291,25 @@ def test_maintenance_leaves_the_windows_of_others_exactly_as_they_are(large, win
 
 
 @ours
+def test_maintenance_does_not_replace_a_schedule_that_acls_hide(own_master, window):
+    nobody = '[{"principals": {"type": "ANY"}, "machines": {"type": "NONE"}}]'
+    master = own_master(acls=f'{{"get_maintenance_schedules": {nobody}}}')
+    window.open(f"http://{master.address}/#/maintenance")
+    window.press("Schedule maintenance")
+    window.type("first=10.0.0.1")
+    window.see("first 10.0.0.1")
+    confirm(window, "Schedule maintenance")
+
+    window.press("Schedule maintenance")
+    window.type("second=10.0.0.2")
+    window.see("second 10.0.0.2")
+    window.press("Schedule maintenance")
+    window.see("hidden by ACLs")
+    [machine] = http.get_json(master.address, "/maintenance/status")["draining_machines"]
+    assert machine["id"]["hostname"] == "first"
+
+
+@ours
 def test_a_framework_that_is_torn_down_is_listed_as_completed(large, window):
     doomed = large.framework("doomed")
     window.open(f"http://{large.address}/#/frameworks")

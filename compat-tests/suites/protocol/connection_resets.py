@@ -1,0 +1,154 @@
+"""A reset between living processes ends nothing, and an exit is still noticed."""
+
+import contextlib
+import shutil
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from harness import bindings, privileges
+from harness.long import long
+from harness.takeover import RELEASED
+from harness.waiting import eventually
+from suites.protocol.support import locked_agent
+from suites.protocol.support.lossy_cluster import (
+    DEADLINE,
+    FragileDriver,
+    LossyCluster,
+    block,
+    connections,
+    forget_connections,
+    repair,
+    reset_connections,
+)
+
+pytestmark = [
+    pytest.mark.ours_only("1.11.0 takes a reset for an exit; it takes part as a peer"),
+    privileges.needs(privileges.MOUNTS, privileges.NETWORKS),
+    pytest.mark.skipif(not shutil.which("iptables"), reason="not installed: iptables"),
+    *bindings.installed,
+]
+
+PATIENT = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": 100}
+NEEDS_RELEASE = pytest.mark.skipif(
+    not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/compat sets it"
+)
+
+
+@pytest.fixture
+def start(daemons):
+    with contextlib.ExitStack() as stack:
+        yield lambda *apache, **more: LossyCluster(stack, daemons, *apache, **PATIENT | more)
+
+
+def reset_links(cluster, *peers):
+    for peer in peers:
+        reset_connections(cluster.master, peer)
+        reset_connections(peer, cluster.master)
+
+
+@pytest.mark.parametrize("tls", [False, pytest.param(True, marks=long)])
+def test_resets_of_all_links_lose_no_call_and_end_no_task(start, tls):
+    cluster = start(tls=tls)
+    authentications = cluster.metric("messages_authenticate")
+    for name in ("first", "second"):
+        reset_links(cluster, cluster.agent, cluster.driver)
+        cluster.run(name)
+        assert cluster.agent.log().count(f"Got assigned task '{name}'") == 1
+
+    cluster.check_service()
+    assert cluster.master.log().count("Resumed the link") == 4
+    assert cluster.metric("messages_reregister_slave") == 0
+    assert cluster.metric("messages_authenticate") == authentications
+
+    cluster.agent.kill()
+    assert cluster.driver.update("service", "TASK_LOST")["reason"] == "REASON_SLAVE_DISCONNECTED"
+    cluster.driver.kill()
+    cluster.master.wait_logged("Framework failover timeout")
+
+
+@long
+@NEEDS_RELEASE
+@pytest.mark.parametrize(("sender", "released"), [("master", "agent"), ("agent", "master")])
+def test_a_link_to_the_last_release_is_resumed(start, sender, released):
+    cluster = start(released=released)
+    reset_connections(getattr(cluster, sender), getattr(cluster, released))
+    cluster.run("new")
+    getattr(cluster, sender).wait_logged("Resumed the link")
+    cluster.check_service()
+
+
+@long
+def test_a_link_to_a_paused_agent_is_resumed_when_it_continues(start):
+    cluster = start()
+    old = connections(cluster.master, cluster.agent).keys()
+    cluster.agent.process.send_signal(signal.SIGSTOP)
+    try:
+        reset_connections(cluster.master, cluster.agent)
+        eventually(lambda: connections(cluster.master, cluster.agent).keys() - old, what="a probe")
+    finally:
+        cluster.agent.process.send_signal(signal.SIGCONT)
+
+    cluster.run("new")
+    cluster.check_service()
+
+
+def test_a_driver_links_again_after_a_refused_connection(start):
+    cluster = start()
+    ends = cluster.driver, cluster.master
+    refusal = f"--dport {cluster.master.port} -j REJECT --reject-with tcp-reset"
+    block(cluster.driver.machine, cluster.master.machine, refusal)
+    cluster.driver.call("reviveOffers")
+    eventually(lambda: not connections(*ends), what="the link breaks")
+
+    repair(cluster.master.machine)
+    cluster.run("new")
+    [port] = connections(*ends)
+    cluster.run("next")
+    assert list(connections(*ends)) == [port]
+
+
+def test_a_new_driver_does_not_inherit_the_disconnection_of_a_silent_predecessor(start):
+    cluster = start()
+    forget_connections(cluster.master, cluster.driver)
+    cluster.driver.kill()
+
+    driver = FragileDriver("ours", cluster.driver.machine, cluster.master.address, True)
+    with contextlib.closing(driver):
+        cluster.driver = driver
+        driver.tell(call="start")
+        cluster.run("new")
+        assert not driver.of("error")
+        assert cluster.master.log().count("Framework failover timeout") == 1
+
+
+@long
+@pytest.mark.parametrize("status", ["401 Unauthorized", "403 Forbidden"])
+def test_a_reset_by_an_older_agent_that_hides_its_uptime_breaks_the_link(start, status):
+    cluster = start("agent")
+    forget_connections(cluster.master, cluster.agent)
+    cluster.agent.kill()
+
+    command = [sys.executable, locked_agent.__file__, str(cluster.agent.port), status]
+    successor = subprocess.Popen([*cluster.agent.machine.enter, *command])
+    cluster.network.stack.enter_context(successor)
+    cluster.network.stack.callback(successor.kill)
+    eventually(lambda: "Replacing the stalled" in cluster.master.log(), 60, "a new connection")
+
+    repair(cluster.master.machine, cluster.agent.machine)
+    cluster.driver.update("service", "TASK_LOST", seconds=DEADLINE)
+    assert "denies access to its uptime" in cluster.master.log()
+
+
+@long
+def test_the_tasks_that_an_apache_master_gives_up_end_also_after_a_reregistration(start):
+    cluster = start("master")
+    for name in ("first", "second"):
+        cluster.run(name)
+        reset_connections(cluster.master, cluster.agent)
+        cluster.driver.update(name, "TASK_LOST")
+        eventually(lambda: not cluster.agent.state()["frameworks"], 60, "the task ends")
+
+    assert "Waiting for further pings" in cluster.agent.log()
