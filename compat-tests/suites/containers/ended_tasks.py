@@ -118,6 +118,28 @@ def test_a_download_that_another_task_needs_holds_the_volume_until_it_ends():
         node.reaches("new", "TASK_FINISHED")
 
 
+def test_a_task_that_waits_for_a_killed_cached_download_keeps_its_time():
+    def answer(server, body=b""):
+        connection = server.accept()[0]
+        connection.recv(65536)
+        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n" + body)
+        return connection
+
+    with linux_agent() as node, socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(60)
+        uris = [{"value": f"http://127.0.0.1:{server.getsockname()[1]}/file", "cache": True}]
+        launch(node, "old", SLEEP, uris=uris)
+
+        # The first request asks for the size.
+        with answer(server), answer(server):
+            launch(node, "waiting", "grep x file", uris=uris)
+            node.logs("its registration timeout is paused")
+            node.kill("old")
+
+        with answer(server, b"x"):
+            node.reaches("waiting", "TASK_FINISHED")
+
+
 def test_a_restarted_agent_ends_the_download_of_an_interrupted_launch():
     with agent_with_volumes() as node, slow_download(node) as (connection, _):
         node.agent.process.kill()

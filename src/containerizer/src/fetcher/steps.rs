@@ -181,7 +181,8 @@ impl Fetcher {
         claims: &mut [Claim],
     ) -> Result<(), Error> {
         // In this order, so that a fetch with a slot waits for no other.
-        unless_cancelled(super::await_downloads(claims)).await?;
+        // The wait counts as queued: if the other launch is killed, this one starts from nothing.
+        unless_cancelled(queues::wait(super::await_downloads(claims))).await?;
         let _slot = unless_cancelled(self.slot(config)).await?;
         let (agent, info) = (
             Arc::clone(&self.config),
