@@ -20,23 +20,26 @@ pub fn hide(text: &str) -> String {
     while let Some(start) = rest.find("://") {
         let (before, url) = rest.split_at(start + "://".len());
         shown.push_str(before);
-        // Nothing is escaped in ZooKeeper's passwords.
-        let ends = if before.ends_with("zk://") {
-            "'\""
-        } else {
-            "'\"/"
-        };
         let end = url
-            .find(|letter: char| letter.is_whitespace() || ends.contains(letter))
+            .find(|letter: char| letter.is_whitespace() || "'\"".contains(letter))
             .unwrap_or(url.len());
-        // The last one: a password may have one itself.
-        let identity = url[..end].rfind('@').unwrap_or(0);
+        let identity = login_length(&url[..end]).unwrap_or(0);
         if identity > 0 {
             shown.push_str(HIDDEN);
         }
         rest = &url[identity..];
     }
     shown + rest
+}
+
+/// How much of a URL after its `://` may be a login. People do not escape the `/`, `?` or `@` in
+/// their passwords, so that is all before the last `@`, unless no password can be there.
+pub fn login_length(rest: &str) -> Option<usize> {
+    let (login, _) = rest.rsplit_once('@')?;
+    // As in `host/@scope/package`.
+    let is_in_path = login.ends_with('/') && !login.contains([':', '@']);
+
+    (!is_in_path && !login.starts_with('/')).then_some(login.len())
 }
 
 /// The path of a file with secrets, unless somebody gave the content in its place.
@@ -73,10 +76,11 @@ mod tests {
             ("zk", "zk://h1:2181/m", "zk://h1:2181/m"),
             (
                 "docker_registry",
-                "https://me:secret@h/a@b",
-                "https://***@h/a@b",
+                "https://me:12/s@e@h/a",
+                "https://***@h/a",
             ),
             ("docker_registry", "file:///a@b", "file:///a@b"),
+            ("docker_registry", "https://to/ken@h", "https://***@h"),
             ("docker_config", r#"{"auths":{}}"#, "***"),
             ("credential", "ops secret", "***"),
             ("credential", "/my files/credential", "/my files/credential"),

@@ -10,28 +10,22 @@ const MARK: &str = "EXIT with status 1: ";
 const TAIL: u64 = 16 << 10;
 const LONGEST_CAUSE: usize = 1000;
 
-/// The `user:password@` of a URI. An `@` in the path ends no login, unless the path began within an unescaped password.
+/// What may be the `user:password@` of a URI.
 fn login(uri: &str) -> Option<&str> {
-    let (scheme, rest) = uri.split_once("://")?;
-    let authority = rest.split(['/', '?']).next()?;
-    let port = authority
-        .rsplit(['@', ']'])
-        .next()?
-        .split_once(':')
-        .map(|(_, port)| port);
-    // S3 has no ports, and its keys often contain slashes.
-    let is_cut = port.is_some_and(|port| scheme.starts_with("s3") || port.parse::<u16>().is_err());
-    let end = if is_cut {
-        rest.split('?').next()?.rfind('@').or(rest.find('@'))
-    } else {
-        authority.rfind('@')
-    };
-    rest.get(..=end?)
+    let (_, rest) = uri.split_once("://")?;
+    rest.get(..=stout::secrets::login_length(rest)?)
 }
 
 /// A URI without credentials and query.
 pub(super) fn redacted(uri: &str) -> String {
-    let uri = uri.replacen(login(uri).unwrap_or_default(), "", 1);
+    let login = login(uri).unwrap_or_default();
+    // The `@` is in a password or in a query, so either side of it can be secret.
+    if login.contains('?') {
+        return format!("{}://...", uri.split(':').next().unwrap_or_default());
+    }
+
+    // With a slash, the host may be among what is left out.
+    let uri = uri.replacen(login, if login.contains('/') { "...@" } else { "" }, 1);
     uri.split('?').next().unwrap_or_default().to_owned()
 }
 
@@ -60,6 +54,9 @@ fn find(log: &str, uris: &[String]) -> Option<String> {
         .fold(cause, |cause, uri| cause.replace(uri, &redacted(uri)));
     // Hadoop quotes the authority without the path.
     let logins = uris.iter().filter_map(|uri| login(uri));
+    // A parser takes a password's first slash for the start of the path.
+    let starts = logins.clone().filter_map(|login| login.split('/').next());
+    let logins = logins.chain(starts);
     let cause = logins.fold(cause, |cause, login| cause.replace(login, ""));
     let queries = uris
         .iter()
@@ -75,18 +72,17 @@ fn find(log: &str, uris: &[String]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_redacted_uri_keeps_its_host_and_path() {
+    fn a_redacted_uri_has_nothing_that_may_be_a_password() {
         for (uri, shown) in [
             ("http://host/@shop/a.tgz", "http://host/@shop/a.tgz"),
-            (
-                "http://me:p@ss@host:81/a@1.tgz?k=x@y",
-                "http://host:81/a@1.tgz",
-            ),
-            ("http://[::1]/a@1", "http://[::1]/a@1"),
+            ("http://me:p@ss@host:81/a.tgz?k=x", "http://host:81/a.tgz"),
+            ("http://host:81/a?k=x@y&token=z", "http://..."),
+            ("http://me:12/ss@host/a", "http://...@host/a"),
+            ("http://me:p@s/s@host/a", "http://...@host/a"),
             ("file:///srv/a@1", "file:///srv/a@1"),
-            ("http://me:pa/ss@host/a", "http://host/a"),
-            ("http://me:pa?ss@host/a", "http://host/a"),
-            ("s3a://key:12/secret@bucket/a", "s3a://bucket/a"),
+            ("http://me:pa/ss@host/a", "http://...@host/a"),
+            ("http://me:pa?ss@host/a", "http://..."),
+            ("s3a://key:12/secret@bucket/a", "s3a://...@bucket/a"),
         ] {
             assert_eq!(super::redacted(uri), shown);
         }
