@@ -201,7 +201,8 @@ impl LocalProviders {
         for id in containerizer.ids().into_iter().filter(|id| id.starts_with(&prefix)) {
             csi::end_container(containerizer, &containerizer::ContainerId::parse(&id)).await.map_err(ConfigError::Other)?;
         }
-        match std::fs::remove_file(&configured.file) {
+        let removed = std::fs::remove_file(&configured.file);
+        match removed.map(|()| configs::sync_name(&configured.file)) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 let file = configured.file.display();
                 return Err(ConfigError::Other(format!("Failed to remove config file '{file}': {}", stout::strerror(&error))));

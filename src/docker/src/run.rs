@@ -77,6 +77,9 @@ impl Run<'_> {
         arguments.extend(parameters.map(|one| format!("--{}={}", one.key, one.value)));
         // After the parameters: a file that they name counts less than the command's variables.
         arguments.extend((!variables.file.is_empty()).then(|| "--env-file=/dev/stdin".to_owned()));
+        if docker.image.starts_with('-') {
+            return Err(format!("Invalid image '{}': Docker would read an option", docker.image));
+        }
         arguments.push(docker.image.clone());
         arguments.extend(self.command_arguments()?);
         if docker.privileged() {

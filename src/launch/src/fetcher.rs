@@ -10,6 +10,7 @@ mod archive;
 mod cache;
 mod download;
 mod libarchive;
+mod piped;
 mod uri;
 
 use std::collections::BTreeMap;

@@ -120,6 +120,9 @@ pub(crate) fn read_pages(mut input: impl Read, mut take: impl FnMut(&[u8])) -> i
 }
 
 fn configuration(path: &str, options: &str, max_size: u64) -> String {
+    // The path, which has the task's ID, is read as a pattern. Nothing escapes these characters.
+    let path = crate::program::literal_pattern(path).replace(['"', '{', '}', '#', '\n'], "?");
+
     // `logrotate` puts aside what is larger than it is told.
     format!("\"{path}\" {{\n{options}\nsize {}\n}}\n", max_size.saturating_sub(PAGE as u64))
 }

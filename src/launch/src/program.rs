@@ -50,6 +50,18 @@ pub fn binary(program: impl AsRef<OsStr>) -> Command {
     Command::new(program)
 }
 
+/// The shell pattern that matches only `text`, for programs that expand their arguments.
+pub fn literal_pattern(text: &str) -> String {
+    let mut pattern = String::new();
+    for character in text.chars() {
+        if matches!(character, '*' | '?' | '[' | ']' | '\\') {
+            pattern.push('\\');
+        }
+        pattern.push(character);
+    }
+    pattern
+}
+
 /// A standard input that is at its end, and has `text` for a program that opens `/dev/stdin`.
 pub fn reopenable_input(text: &str) -> io::Result<Stdio> {
     let mut file = linux::memory_file::create(c"input")?;

@@ -45,8 +45,17 @@ impl Configs {
         let temporary = staging.join(file.file_name().unwrap_or_default());
         let written = std::fs::create_dir_all(&staging)
             .and_then(|()| std::fs::write(&temporary, json::to_string(info)))
-            .and_then(|()| std::fs::rename(&temporary, file));
+            .and_then(|()| std::fs::File::open(&temporary)?.sync_all())
+            .and_then(|()| std::fs::rename(&temporary, file))
+            .map(|()| sync_name(file));
         written.map_err(|error| format!("Failed to write config file '{}': {}", file.display(), stout::strerror(&error)))
+    }
+}
+
+/// Makes a replacement or a removal survive a power cut. It has taken effect even if this fails.
+pub fn sync_name(file: &Path) {
+    if let Err(error) = containerizer::checkpoint::sync_name(file) {
+        tracing::warn!("Failed to sync '{}': {}", file.display(), stout::strerror(&error));
     }
 }
 

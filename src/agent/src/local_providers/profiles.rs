@@ -16,6 +16,10 @@ use proto::mesos::resource_provider::DiskProfileMapping;
 use proto::mesos::resource_provider::disk_profile_mapping::{CsiManifest, csi_manifest::Selector};
 use tokio::sync::watch;
 
+const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
+/// Until the first success: providers wait for their profiles, whatever the `poll_interval`.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
 type Known = BTreeMap<String, CsiManifest>;
 
 /// The profiles at any time; `None` until they were read.
@@ -37,7 +41,7 @@ impl Source {
         for (key, value) in parameters {
             let duration = || value.parse::<stout::Duration>().map_err(|error| format!("Failed to load value '{value}' of '{key}': {error}"));
             match key.as_str() {
-                "uri" => source.uri = value,
+                "uri" => source.uri = value.trim().to_owned(),
                 "poll_interval" => source.interval = Some(duration()?.to_std()).filter(|interval| !interval.is_zero()),
                 // It spares servers that many agents ask; what is new is known at once here.
                 "max_random_wait" => drop(duration()?),
@@ -49,7 +53,8 @@ impl Source {
 
     async fn read(&self) -> Result<Known, String> {
         let text = if self.uri.starts_with("http") {
-            let fetched = program::run(program::call("curl").args(["-sSfL", "--", &self.uri])).await;
+            let curl = program::call("curl").args(["-sSfLg", "--", &self.uri]);
+            let fetched = program::run(curl.timeout(FETCH_TIMEOUT)).await;
             let fetched = fetched.map_err(|error| format!("curl: {error}"))?;
             if !fetched.status.success() {
                 return Err(fetched.stderr.trim().to_owned());
@@ -124,7 +129,9 @@ impl Profiles {
                     }
                     Err(error) => tracing::warn!("Failed to poll disk profiles: {error}"),
                 }
-                match source.interval {
+
+                let retry = tell.borrow().is_none().then_some(RETRY_INTERVAL);
+                match source.interval.into_iter().chain(retry).min() {
                     Some(interval) => tokio::time::sleep(interval).await,
                     None => tell.closed().await,
                 }

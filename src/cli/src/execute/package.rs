@@ -18,6 +18,8 @@ pub enum PackageError {
     Missing(String),
     #[error("Failed to create HDFS client: cannot run '{0}': {1} (see --hadoop)")]
     NoClient(String, #[source] program::Error),
+    #[error("Rename the package '{0}': Hadoop would read its path as a pattern or a URI")]
+    Pattern(String),
     #[error("File already exists (see --overwrite)")]
     Exists,
     #[error("Failed to {step}: the Hadoop client ended with {status}: {stderr}")]
@@ -52,6 +54,11 @@ fn upload(flags: &ExecuteFlags, package: &str, user: &str) -> Result<String, Pac
     if !Path::new(package).exists() {
         return Err(PackageError::Missing(package.to_owned()));
     }
+    // With --overwrite, a pattern would delete other files.
+    if package.contains(['*', '?', '[', '{', '\\', '%', '#']) {
+        return Err(PackageError::Pattern(package.to_owned()));
+    }
+
     let path: PathBuf = Path::new(&format!("/{user}/{package}"))
         .components()
         .collect();

@@ -10,6 +10,13 @@ use super::output::print;
 /// How many copies run at a time.
 const AT_A_TIME: usize = 32;
 
+/// `scp` would read the local file `a:b` as the file `b` on the host `a`.
+fn source(file: &str) -> String {
+    let path = std::path::Path::new(file);
+    let is_ambiguous = file.contains(':') && path.is_relative() && path.exists();
+    if is_ambiguous { format!("./{file}") } else { file.to_owned() }
+}
+
 /// Runs it; an error if it failed for an agent.
 pub async fn run(options: &Options, files: &[String], directory: &str) -> Result<(), Failure> {
     let mut hosts: Vec<String> = Cluster::find(options).await?.agents().await?.into_iter().map(|agent| agent.hostname).collect();
@@ -21,7 +28,8 @@ pub async fn run(options: &Options, files: &[String], directory: &str) -> Result
     loop {
         while copies.len() < AT_A_TIME {
             let Some(host) = waiting.next() else { break };
-            let (files, target) = (files.to_vec(), format!("{host}:{directory}"));
+            let files = Vec::from_iter(files.iter().map(|file| source(file)));
+            let target = format!("{host}:{directory}");
             copies.spawn_blocking(move || {
                 let scp = launch::program::Call::new("scp").args(["-pr", "--"]).args(files).args([target]);
                 (host, scp.stdin(std::process::Stdio::inherit()).inherit_output().run().map(|output| output.status))

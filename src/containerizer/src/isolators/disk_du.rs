@@ -141,7 +141,7 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
 fn disk_usage(path: &Path, more: &[PathBuf], excluded: &[PathBuf]) -> Result<Bytes, Error> {
     let mut call = crate::host::program::Call::from(launch::program::binary("du")).args(["-k", "-s", "-0"]);
     for path in excluded {
-        call = call.args(["--exclude"]).args([path]);
+        call = call.args(["--exclude", &launch::program::literal_pattern(&path.to_string_lossy())]);
     }
     let output = call.args(["--"]).args([path.join("")]).args(more).run().map_err(Error::from)?;
     let text = output.text();

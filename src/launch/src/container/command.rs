@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::ffi::{CString, OsStr};
+use std::io::Read;
 use std::os::unix::ffi::OsStrExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, Pid, access};
@@ -75,10 +76,47 @@ impl Executable {
             if let Some(environment) = &environment {
                 libc::environ = environment.as_ptr() as *mut *mut libc::c_char;
             }
-            libc::execvp(self.program.as_ptr(), arguments.as_ptr());
         }
-        Failure::errno(format!("Failed to execute '{}'", self.program.to_string_lossy()), Errno::last())
+
+        let errno = if self.exec_directly(&arguments).is_some_and(|path| !is_shell_script(&path)) {
+            Errno::ENOEXEC
+        } else {
+            // SAFETY: as above.
+            unsafe { libc::execvp(self.program.as_ptr(), arguments.as_ptr()) };
+            Errno::last()
+        };
+        Failure::errno(format!("Failed to execute '{}'", self.program.to_string_lossy()), errno)
     }
+
+    /// As `execvp`, but returns a file of unknown format instead of passing it to a shell.
+    fn exec_directly(&self, arguments: &[*const libc::c_char]) -> Option<PathBuf> {
+        let name = self.program.to_str().ok()?;
+        let search_path = std::env::var("PATH").ok();
+        let directories = if name.contains('/') { "" } else { search_path.as_deref()? };
+
+        for directory in directories.split(':') {
+            let path = Path::new(directory).join(name);
+            let program = c_string(path.to_str()?);
+            // SAFETY: the text and the list end with null, and outlive the call.
+            unsafe { libc::execv(program.as_ptr(), arguments.as_ptr()) };
+
+            match Errno::last() {
+                Errno::ENOEXEC => return Some(path),
+                Errno::ENOENT | Errno::ENOTDIR | Errno::EACCES => {}
+                _ => break,
+            }
+        }
+        None
+    }
+}
+
+/// Only the first line counts, because installers append binary data to their script.
+fn is_shell_script(path: &Path) -> bool {
+    let mut start = [0; 128];
+    let length = std::fs::File::open(path).and_then(|mut file| file.read(&mut start));
+    let mut line = start.iter().take(length.unwrap_or(0)).take_while(|byte| **byte != b'\n');
+
+    !start.starts_with(b"\x7fELF") && line.all(|byte| *byte != 0)
 }
 
 /// Starts a shell command for which `launch` would prepare nothing, and returns its process id; `None` if `launch` has to do it.

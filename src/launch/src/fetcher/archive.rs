@@ -36,7 +36,10 @@ pub fn extract(source: &str, directory: &str) -> Result<bool, String> {
 
 fn by_program(source: &str, directory: &str) -> Result<(), String> {
     if source.ends_with(".zip") {
-        return run(call("unzip").args(["-o", "-q", "-d", directory, source]), "unzip");
+        // `unzip` would read the archive's name as a pattern.
+        let archive = File::open(source).map_err(|error| stout::strerror(&error))?;
+        let unzip = call("unzip").args(["-o", "-q", "-d", directory, "/proc/self/fd/0"]);
+        return run(unzip.stdin(archive), "unzip");
     }
     run(call("tar").args(["--no-same-owner", "--no-same-permissions", "-C", directory, "-x", "-f", source]), "tar")
 }

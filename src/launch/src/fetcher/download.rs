@@ -57,15 +57,15 @@ fn output(program: &str, arguments: &[impl AsRef<OsStr>]) -> Result<Output, Stri
 
 fn with_curl(uri: &str, to: &str, stall_timeout: Option<Duration>) -> Result<(), String> {
     info!("Downloading resource from '{uri}' to '{to}'");
-    let mut arguments: Vec<String> = ["-q", "-s", "-L", "-g", "-w", "%{response_code}", "-o", to].map(str::to_owned).into();
+    let mut arguments: Vec<String> = ["-s", "-L", "-g"].map(str::to_owned).into();
     if let Some(timeout) = stall_timeout {
         let seconds = timeout.as_nanos() / 1_000_000_000;
         arguments.extend(["-Y".to_owned(), "1".to_owned(), "-y".to_owned(), seconds.to_string()]);
     }
     arguments.extend(["--".to_owned(), uri.to_owned()]);
     let failed = |why: &str| format!("Error downloading resource: {why}");
-    create(Path::new(to)).map_err(|error| failed(&stout::strerror(&error)))?;
-    let output = output("curl", &arguments).map_err(|why| failed(&why))?;
+    let file = create(Path::new(to)).map_err(|error| failed(&stout::strerror(&error)))?;
+    let output = super::piped::curl(&arguments, file).map_err(|why| failed(&why.to_string()))?;
     match output.status.code() {
         Some(0) => {}
         Some(code) => return Err(failed(&curl_error(code))),
@@ -102,19 +102,38 @@ fn curl_error(code: i32) -> String {
     text.to_owned()
 }
 
+/// The client reads the destination as a URI, so it gets a plain name if a task's ID or file name
+/// has other characters. The source stays a pattern, which frameworks may rely on.
+fn copy_to_local(hadoop: &str, uri: &str, to: &str) -> Result<Output, String> {
+    if to.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte)) {
+        return output(hadoop, &["fs", "-copyToLocal", uri, to]);
+    }
+
+    let name = format!("mesos-download-{}", std::process::id());
+    let plain = Path::new(to).with_file_name(&name);
+    let mut command = crate::program::command(hadoop);
+    command.args(["fs", "-copyToLocal", uri, &name]).current_dir(plain.with_file_name(""));
+
+    let copied = Call::from(command).run().map_err(|error| error.to_string())?;
+    if copied.status.success() {
+        std::fs::rename(plain, to).map_err(|error| stout::strerror(&error))?;
+    }
+    Ok(copied)
+}
+
 fn with_hadoop(uri: &str, to: &str) -> Result<(), String> {
     let hadoop = match std::env::var("HADOOP_HOME") {
         Ok(home) => format!("{home}/bin/hadoop"),
         Err(_) => "hadoop".to_owned(),
     };
-    let shell = ["-c".to_owned(), format!("{hadoop} version 2>&1")];
+    let shell = ["-c", "\"$0\" version 2>&1", &hadoop];
     let version = output("sh", &shell).map_err(|why| format!("Failed to create HDFS client: {why}"))?;
     if !version.status.success() {
         let status = version.status.into_raw();
         return Err(format!("Failed to create HDFS client: Hadoop client is not available, exit status: {status}"));
     }
     info!("Downloading resource with Hadoop client from '{uri}' to '{to}'");
-    let copied = output(&hadoop, &["fs", "-copyToLocal", uri, to])
+    let copied = copy_to_local(&hadoop, uri, to)
         .map_err(|why| format!("HDFS copyToLocal failed: Failed to execute the subprocess: {why}"))?;
     if copied.status.success() {
         return Ok(());

@@ -140,7 +140,7 @@ impl Waiting {
     }
 
     /// Blocks until the call is complete.
-    pub(super) fn block(mut self) -> Result<Output, Error> {
+    pub(crate) fn block(mut self) -> Result<Output, Error> {
         loop {
             if let Some(output) = self.step()? {
                 return Ok(output);
