@@ -125,3 +125,22 @@ def test_a_copy_that_failed_its_check_expires_after_its_task(site, registry, sto
     site.until_idle()
     demand_room(site, registry)
     assert not copy.exists()
+
+
+def test_the_leftovers_from_before_a_restart_expire(site, registry, store):
+    leave_unfinished(site, registry, store, blob := unique())
+    site.restart()
+    demand_room(site, registry)
+    assert not stored(store, blob).exists()
+
+
+@pytest.mark.parametrize("other", ["upstream", pytest.param("ours", marks=long)])
+def test_they_stay_if_another_agent_has_used_the_store(site, registry, store, flags, other):
+    leave_unfinished(site, registry, store, blob := unique())
+    site.agent.kill()
+    with linux_agent(None, other, **flags) as neighbor:
+        neighbor.run("true", publish(registry, "image"))
+
+    site.restart()
+    demand_room(site, registry)
+    assert stored(store, blob).exists()

@@ -195,7 +195,7 @@ def test_a_task_and_its_files_outlive_their_agent(cluster, v1):
 def test_the_store_is_laid_out_as_agents_of_apache_mesos_expect(cluster, v1, golden):
     run(v1, cluster, "true")
     flushed(STORE)
-    top = sorted(set(os.listdir(STORE)) - {"partial", "unflushed"})
+    top = sorted(set(os.listdir(STORE)) - {"partial", "unflushed", "unfinishedLayers"})
     layers = sorted((STORE / "layers").iterdir(), key=lambda path: path.is_dir())
     assert all(path.name.startswith("sha256:") for path in layers), layers
     golden.check("the store", {"top": top, "files": [p.is_file() for p in layers].count(True) > 0,

@@ -127,6 +127,7 @@ fn draft(flags: &AgentFlags, machine: &Machine) -> Draft {
     errors.keep(flags.registration.check());
     errors.keep(flags.security.check());
     errors.keep(flags.garbage.check());
+    errors.keep(flags.images.check());
     let policy = errors.keep(flags.executors.reconfiguration());
     let recover = errors.keep(flags.executors.recover());
     errors.extend(flags.address.listen().errors(machine.is_local()));

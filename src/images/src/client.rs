@@ -44,6 +44,10 @@ fn downgrades(first: &str, next: &str) -> bool {
     first.starts_with("https://") && !next.starts_with("https://")
 }
 
+fn is_token(authorization: &str) -> bool {
+    authorization.starts_with("Bearer ")
+}
+
 /// What the body of a refusal says.
 fn reason(body: &[u8]) -> Option<String> {
     let body = limits::parse_json(body).ok()?;
@@ -84,7 +88,12 @@ impl Client {
     /// Nothing is sent yet.
     pub fn new(pull: &Arc<Pull>, credentials: Credentials) -> Client {
         let image = reference::without_secret(&pull.reference);
-        let (registry, repository) = location::locate(&pull.context.settings.registry, &image);
+        let settings = &pull.context.settings;
+        let (registry, mut repository) = location::locate(&settings.registry, &image);
+        if settings.is_mirror && image.registry.is_none() {
+            repository = location::in_mirror(&settings.registry, &image.repository);
+        }
+
         Client {
             pull: Arc::clone(pull),
             registry,
@@ -105,10 +114,8 @@ impl Client {
 
     /// `collection` is `manifests` or `blobs`.
     pub fn url(&self, collection: &str, name: &str) -> String {
-        format!(
-            "{}/v2/{}/{collection}/{name}",
-            self.registry, self.repository
-        )
+        let path = format!("{}/{collection}/{name}", self.repository);
+        format!("{}/v2/{}", self.registry, location::as_url_path(&path))
     }
 
     pub async fn acquire_slot(&mut self) {
@@ -137,6 +144,12 @@ impl Client {
             // Object storage behind the registry's own address refuses a signed URL that also has credentials.
             if url != first && known.is_some() && matches!(answer.status, 400 | 403) {
                 answer = self.send(Target::get(&url, None), request).await?;
+            } else if answer.status == 403 && known.as_deref().is_some_and(is_token) {
+                // The token may have expired. Only a request without it gets a new challenge.
+                let anonymous = self.send(Target::get(&url, None), request).await?;
+                if anonymous.status < 400 || anonymous.status == 401 {
+                    answer = anonymous;
+                }
             }
             // Some registries hide a private repository from strangers and send no challenge.
             if answer.status == 401 || (known.is_none() && matches!(answer.status, 400 | 403 | 404))

@@ -1,12 +1,10 @@
 //! One HTTP exchange, with `curl`. The body comes through a pipe, so it is limited and hashed while it arrives, and `curl`
 //! cannot write to the store after the agent has died.
+//! The headers come through a pipe too, because AppArmor can forbid `curl` to write files.
 //!
 //! Upstream: `curl` and `download` in `src/uri/fetchers/docker.cpp`.
 
-use std::hash::{BuildHasher, RandomState};
 use std::io;
-use std::os::unix::process::ExitStatusExt;
-use std::path::Path;
 use std::time::Duration;
 
 use launch::program::Output;
@@ -15,7 +13,6 @@ use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe::Receiver;
 
 use crate::error::{Error, Kind};
-use crate::host::Access;
 use crate::pull::Pull;
 use crate::request::{self, Answer, Body, Request};
 use crate::{limits, progress, unpack};
@@ -24,6 +21,8 @@ use crate::{limits, progress, unpack};
 const OPTIONS: &str = "--no-location --no-fail --no-include --no-verbose --no-buffer -s -S -g --proto =http,https -K - -o -";
 /// Exit codes: no connection, HTTP/2 framing, partial body, TLS handshake, empty reply, send, receive, HTTP/2 stream.
 const CONNECTION_FAILURES: [i32; 8] = [7, 16, 18, 35, 52, 55, 56, 92];
+/// The name of the proxy, or of the host.
+const LOOKUP_FAILURES: [i32; 2] = [5, 6];
 const TIMED_OUT: i32 = 28;
 /// The response is not the requested range. `curl` then prints no body.
 const NOT_THE_RANGE: i32 = 33;
@@ -33,6 +32,8 @@ const BATCH_BYTES: usize = 1 << 20;
 const BATCH_TIME: Duration = Duration::from_millis(200);
 /// How much of a download stays in memory, in case it is an error page.
 const EXCERPT_BYTES: usize = 16 << 10;
+/// Older versions of `curl` have no limit of their own.
+const MAX_HEADER_BYTES: u64 = 8 << 20;
 
 /// The parts of a request that must not appear in the list of processes.
 #[derive(Clone, Copy)]
@@ -109,12 +110,10 @@ impl Exchange {
     fn into_answer(self, url: &str) -> Result<Answer, Error> {
         // The query of a redirect is often a signature.
         let shown = url.split('?').next().unwrap_or(url);
-        if self.output.status.signal() == Some(libc::SIGXFSZ) {
-            return Err(format!("The response headers for '{shown}' are too long").into());
-        }
         if !self.is_complete() {
             let kind = match self.output.status.code() {
                 Some(code) if CONNECTION_FAILURES.contains(&code) => Kind::Connection,
+                Some(code) if LOOKUP_FAILURES.contains(&code) => Kind::Lookup,
                 Some(TIMED_OUT) => Kind::Stalled,
                 _ => Kind::Other,
             };
@@ -137,18 +136,15 @@ impl Exchange {
 async fn run(pull: &Pull, target: Target<'_>, request: Request<'_>) -> Result<Exchange, Error> {
     let host = pull.host();
     let config = target.config(request.accept)?;
-    // A new file each time: on ext4, overwriting one waits for the disk.
-    let headers = pull
-        .staging
-        .path
-        .join(format!("{:x}.head", RandomState::new().hash_one(())));
+    let (header_reader, header_writer) = io::pipe().map_err(pipe_error)?;
     let stall_seconds = pull.context.settings.stall_timeout.as_nanos() / 1_000_000_000;
     let (reader, writer) = io::pipe().map_err(pipe_error)?;
     let mut call = host
         .confined("curl")
         .args(OPTIONS.split(' '))
-        .args(["-w", "", "-y", &stall_seconds.to_string(), "-D"])
-        .args([&headers]);
+        .args(["-w", "", "-y", &stall_seconds.to_string()])
+        .args(["-D", "/proc/self/fd/2"])
+        .stderr(header_writer);
     match request.body {
         Body::Omitted => call = call.args(["--head"]),
         Body::InMemory(_) => {}
@@ -167,13 +163,19 @@ async fn run(pull: &Pull, target: Target<'_>, request: Request<'_>) -> Result<Ex
         let output = host.run(call.input(config).stdout(writer)).await;
         output.map_err(|error| Error::from(format!("Failed to execute 'curl': {error}")))
     };
-    let (output, body) = tokio::try_join!(curl, receive(pull, reader, request))?;
-    let read_headers = |path: &Path| {
-        let text = request::read_short(path);
-        let _ = std::fs::remove_file(path);
-        request::parse(&text.ok()?)
+    let (mut output, body, headers) = tokio::try_join!(
+        curl,
+        receive(pull, reader, request),
+        receive_headers(header_reader, request)
+    )?;
+
+    let answer = request::parse(headers.as_bytes());
+    // The error message follows the headers, which may contain signed URLs.
+    output.stderr = match headers.rfind("curl: (") {
+        Some(start) => headers[start..].to_owned(),
+        None if answer.is_none() => headers,
+        None => output.ending(),
     };
-    let answer = host.access(Access::Brief, &headers, read_headers).await?;
     Ok(Exchange {
         output,
         answer: answer.map(|answer| Answer { body, ..answer }),
@@ -182,6 +184,20 @@ async fn run(pull: &Pull, target: Target<'_>, request: Request<'_>) -> Result<Ex
 
 fn pipe_error(error: io::Error) -> Error {
     Error::io("read from 'curl'", &error)
+}
+
+/// Returns the standard error, which has the headers and then any error message.
+async fn receive_headers(pipe: io::PipeReader, request: Request<'_>) -> Result<String, Error> {
+    let pipe = Receiver::from_owned_fd(pipe.into()).map_err(pipe_error)?;
+    let mut limited = pipe.take(MAX_HEADER_BYTES);
+    let mut text = Vec::new();
+    limited.read_to_end(&mut text).await.map_err(pipe_error)?;
+
+    if limited.limit() == 0 {
+        let purpose = request.purpose;
+        return Err(format!("The response headers are too long when trying to {purpose}").into());
+    }
+    Ok(String::from_utf8_lossy(&text).into_owned())
 }
 
 /// Returns the body, or its start if it goes to a file.

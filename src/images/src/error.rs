@@ -13,6 +13,8 @@ pub enum Kind {
     Refused(u16),
     /// The connection was refused or broke.
     Connection,
+    /// A host name could not be resolved.
+    Lookup,
     /// No data arrived within `--fetcher_stall_timeout`.
     Stalled,
     /// A download broke after it had advanced, and can be resumed.

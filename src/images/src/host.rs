@@ -74,6 +74,8 @@ pub trait Host: Send + Sync {
     /// The same for a call of `program` without a result. If it fails, the error quotes its standard error.
     fn succeed(&self, program: &'static str, call: Call) -> BoxFuture<'static, Result<(), String>>;
 
+    /// Identifies the agent across restarts.
+    fn work_dir(&self) -> &Path;
     /// Creates a directory, unless another user controls its path. Blocks.
     fn make_directory(&self, path: &Path) -> io::Result<()>;
     /// The layers and configurations that containers have recorded. Blocks.

@@ -14,7 +14,9 @@ use guards::Guard;
 use proto::docker::spec::ImageReference;
 use proto::mesos::internal::slave::docker::{Image, Images};
 
+use crate::authorship::Authorship;
 use crate::host::{Access, Host};
+use crate::layers::Layers;
 use crate::shared::lock;
 use crate::{owner, reference};
 
@@ -28,6 +30,7 @@ const MAX_SAVE_WAIT: Duration = Duration::from_millis(20);
 pub struct Index {
     host: Arc<dyn Host>,
     path: PathBuf,
+    authorship: Authorship,
     /// Runtime threads take this lock, so the file is written under the other one.
     by_name: Mutex<BTreeMap<String, Image>>,
     file: Mutex<FileState>,
@@ -79,7 +82,8 @@ fn is_other_version(image: &Image, other: &Image) -> bool {
 
 impl Index {
     /// Blocks.
-    pub fn load(host: Arc<dyn Host>, store_dir: &Path) -> Index {
+    pub fn load(layers: Arc<Layers>, store_dir: &Path) -> Index {
+        let host = Arc::clone(&layers.host);
         let path = store_dir.join("storedImages");
         let content = host.read_index(&path);
         let images = content.images.clone();
@@ -91,6 +95,7 @@ impl Index {
         Index {
             host,
             path,
+            authorship: Authorship::recover(store_dir, layers, &content),
             by_name: Mutex::new(by_name),
             file: Mutex::new(FileState {
                 content,
@@ -260,6 +265,7 @@ impl Index {
                 self.path.display()
             );
             file.has_other_writer = true;
+            self.authorship.discard();
         }
         file
     }
@@ -276,6 +282,11 @@ impl Index {
                 "Failed to save state of Docker images: {}",
                 stout::strerror(&error)
             ),
+        }
+
+        if !file.has_other_writer {
+            self.authorship
+                .save(&file.content, self.unfinished_layers());
         }
     }
 }

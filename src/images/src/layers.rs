@@ -60,7 +60,8 @@ pub struct Layers {
     places: WeakMap<RwLock<()>>,
     pub format: Format,
     pub pins: WeakMap<()>,
-    /// The names that this process has added to the store. Others may be in use by containers that it does not know.
+    /// The names that this agent has added to the store; see also `authorship`.
+    /// Others may be in use by containers that it does not know.
     pub created: Mutex<BTreeSet<String>>,
     max_age: Duration,
     /// Held while a layer is checked, stored or removed.
@@ -104,7 +105,7 @@ impl Layers {
     }
 
     /// Whether the store has this path, even if it is moving. Blocks.
-    fn has(&self, path: &Path) -> bool {
+    pub fn has(&self, path: &Path) -> bool {
         self.unflushed.join(path).exists() || self.directory.join(path).exists()
     }
 

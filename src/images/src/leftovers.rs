@@ -1,6 +1,7 @@
 //! Removes what unfinished pulls have left: partial downloads, and layers that belong to no image.
 //!
-//! Nobody asks for this, so it removes a layer only if all its possible users are known: this process created it, in a store of its own.
+//! Nobody asks for this, so it removes a layer only if all its possible users are known: this
+//! agent created it, in a store of its own.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

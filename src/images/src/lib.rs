@@ -1,4 +1,4 @@
-//! The agent's store of Docker images, in the layout that Apache Mesos uses, with two more directories:
+//! The agent's store of Docker images, in the layout of Apache Mesos, with three more entries:
 //!
 //! ```text
 //! <docker_store_dir>/storedImages            the images, and the IDs of their layers
@@ -7,6 +7,7 @@
 //!                   /layers/<digest>         an image's configuration
 //!                   /staging                 what is being unpacked
 //!                   /gc                      what is being deleted
+//!                   /unfinishedLayers        which layers of unfinished pulls are this agent's
 //!                   /partial                 downloads of layers
 //!                   /unflushed/<boot ID>     as `layers`, for what may not be on disk yet
 //! ```
@@ -34,6 +35,7 @@
 //! Upstream: `src/slave/containerizer/mesos/provisioner/docker`.
 
 mod archive;
+mod authorship;
 mod blob;
 pub mod challenge;
 mod client;

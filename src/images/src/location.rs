@@ -62,6 +62,26 @@ pub fn prefix(default: &str) -> Option<&str> {
     Some(path.strip_prefix("v2/").unwrap_or(path)).filter(|path| !matches!(*path, "" | "v1" | "v2"))
 }
 
+/// The only name that a declared mirror is asked for: Docker Hub's, below the mirror's path.
+pub fn in_mirror(mirror: &str, name: &str) -> String {
+    let official = (!name.contains('/')).then_some("library");
+    let parts = [prefix(mirror), official, Some(name)];
+    Vec::from_iter(parts.into_iter().flatten()).join("/")
+}
+
+/// Keeps a `?`, `#` or `%` in a name from changing what a URL means. Valid names stay as they are.
+pub fn as_url_path(name: &str) -> String {
+    let mut path = String::new();
+    for byte in name.bytes() {
+        if byte.is_ascii_alphanumeric() || b"/:._-+=".contains(&byte) {
+            path.push(byte.into());
+        } else {
+            path += &format!("%{byte:02X}");
+        }
+    }
+    path
+}
+
 /// Another name for a repository of the default registry, which may be a mirror of Docker Hub.
 pub struct Fallback {
     pub repository: String,

@@ -5,6 +5,8 @@ use std::time::Duration;
 use crate::error::Kind;
 
 const MAX_RETRIES: u32 = 5;
+/// Fewer, because a misspelled host fails in the same way.
+const MAX_LOOKUP_RETRIES: u32 = 3;
 /// The first wait if the server names none. It doubles with each retry.
 pub const BACKOFF: Duration = Duration::from_millis(500);
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(120);
@@ -46,7 +48,8 @@ pub fn retry(
     match failure {
         Kind::Connection | Kind::Stalled if has_advanced => Retry::Resume,
         _ if retries >= MAX_RETRIES || retry_after > Some(MAX_RETRY_AFTER) => Retry::Never,
-        Kind::Connection | Kind::Refused(408 | 429 | 500 | 502..=504) => {
+        Kind::Lookup if retries >= MAX_LOOKUP_RETRIES => Retry::Never,
+        Kind::Lookup | Kind::Connection | Kind::Refused(408 | 429 | 500 | 502..=504) => {
             Retry::After(retry_after.unwrap_or(BACKOFF * 2u32.pow(retries)))
         }
         _ => Retry::Never,

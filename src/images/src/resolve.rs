@@ -44,8 +44,9 @@ impl Manifests {
 
 /// Leaves `client` at the repository that has the image.
 pub async fn image(client: &mut Client) -> Result<Arc<Description>, Error> {
+    let is_mirror = client.pull.context.settings.is_mirror;
     let mut error = match in_repository(client).await {
-        Err(error) if client.pull.reference.registry.is_none() => error,
+        Err(error) if client.pull.reference.registry.is_none() && !is_mirror => error,
         result => return result,
     };
     for fallback in location::fallbacks(&client.pull.context.settings.registry, &client.repository)

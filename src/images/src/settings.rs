@@ -11,6 +11,8 @@ use crate::{Credentials, hdfs, location};
 pub struct Settings {
     /// `--docker_registry`: a URL, or a directory of archives, which can be on HDFS.
     pub registry: String,
+    /// Whether `registry` is from `--docker_registry_mirror` instead.
+    pub is_mirror: bool,
     /// `--hadoop_home`.
     pub hadoop_home: Option<String>,
     /// `--docker_store_dir`.

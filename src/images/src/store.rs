@@ -53,9 +53,11 @@ impl Store {
     /// Opens or creates the store. Blocks.
     pub fn open(host: Arc<dyn Host>, settings: Settings, needs: Needs) -> Result<Store, String> {
         settings.check()?;
-        if let Some(prefix) = location::prefix(&settings.registry) {
+        if let Some(prefix) = location::prefix(&settings.registry).filter(|_| !settings.is_mirror) {
             tracing::warn!(
-                "The path '{prefix}' in --docker_registry is used only for images that the registry does not serve without it"
+                "The path '{prefix}' in --docker_registry is used only for images that the \
+                 registry does not serve without it, so another user's image can run. For a \
+                 mirror of Docker Hub, use --docker_registry_mirror"
             );
         }
         let boot_id = std::fs::read_to_string(BOOT_ID)
@@ -81,7 +83,7 @@ impl Store {
             max_age,
         ));
         let context = Context {
-            index: Arc::new(Index::load(Arc::clone(&host), directory)),
+            index: Arc::new(Index::load(Arc::clone(&layers), directory)),
             installer: Arc::new(Installer::new(Arc::clone(&layers), directory)),
             downloads: Default::default(),
             manifests: Default::default(),
@@ -271,7 +273,7 @@ impl Store {
 }
 
 fn parse_name(name: &str) -> Result<ImageReference, String> {
-    reference::parse(name)
+    reference::parse(name.trim())
         .map_err(|error| format!("Failed to parse docker image '{name}': {error}"))
 }
 

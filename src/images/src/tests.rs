@@ -64,6 +64,10 @@ impl Host for Inline {
     fn succeed(&self, program: &'static str, _: Call) -> BoxFuture<'static, Result<(), String>> {
         panic!("unexpected call of {program}")
     }
+    fn work_dir(&self) -> &Path {
+        Path::new("/work")
+    }
+
     fn make_directory(&self, path: &Path) -> io::Result<()> {
         fs::create_dir_all(path)
     }

@@ -2,8 +2,10 @@
 
 use super::Host;
 use proto::mesos::internal::ImageGcConfig;
-use stout::flags::{JsonObject, TextMessage, Warning};
+use stout::flags::{FlagsError, JsonObject, TextMessage, Warning};
 use stout::strings;
+
+const DOCKER_HUB: &str = "https://registry-1.docker.io";
 
 stout::flags! {
     /// Where container images come from, and where they are kept.
@@ -26,7 +28,12 @@ stout::flags! {
         appc_store_dir: String = host.temp("mesos/store/appc"), WithoutEffect("appc images are not built in");
         /// Default source of Docker images for the Mesos containerizer: a registry URL,
         /// or a directory of `docker save` archives, which can be `hdfs://HOST:PORT/PATH`.
-        docker_registry: String = "https://registry-1.docker.io", Implemented;
+        docker_registry: String = DOCKER_HUB, Implemented;
+        /// URL of a mirror of Docker Hub for the Mesos containerizer, such as
+        /// `https://harbor.example/hub`. Images without a host in their name come only from
+        /// there, under one name: `busybox` is `hub/library/busybox`. Overrides
+        /// `--docker_registry`.
+        docker_registry_mirror: Option<String>, Implemented, since Own(7);
         /// Directory in which the Mesos containerizer stores Docker images.
         docker_store_dir: String = host.temp("mesos/store/docker"), Implemented;
         /// Docker configuration with registry credentials, as JSON or a JSON file.
@@ -45,11 +52,46 @@ impl ImageFlags {
         strings::tokenize(self.image_providers.as_deref().unwrap_or_default(), ",").iter().any(|name| name.eq_ignore_ascii_case("docker"))
     }
 
+    /// Where images without a host in their name come from.
+    pub(crate) fn default_registry(&self) -> &str {
+        self.docker_registry_mirror.as_ref().unwrap_or(&self.docker_registry).trim()
+    }
+
+    pub(crate) fn check(&self) -> Result<(), FlagsError> {
+        if self.docker_registry_mirror.is_none() || is_plain_url(self.default_registry()) {
+            return Ok(());
+        }
+
+        let text = "--docker_registry_mirror must be http[s]://HOST[:PORT][/PATH]; \
+                    credentials belong in --docker_config";
+        Err(FlagsError::Invalid(text.to_owned()))
+    }
+
+    fn mirror_warning(&self) -> Option<Warning> {
+        self.docker_registry_mirror.as_ref()?;
+
+        let text = if !self.docker() {
+            "Flag 'docker_registry_mirror' has no effect without --image_providers=docker"
+        } else if self.docker_registry != DOCKER_HUB {
+            "Flag 'docker_registry' has no effect with --docker_registry_mirror"
+        } else {
+            return None;
+        };
+        Some(Warning(text.to_owned()))
+    }
+
     /// What is taken and has no effect.
     pub(super) fn warnings(&self) -> Vec<Warning> {
         let names = strings::tokenize(self.image_providers.as_deref().unwrap_or_default(), ",");
         let appc = names.into_iter().find(|name| name.eq_ignore_ascii_case("appc"));
         let text = |name| format!("Flag 'image_providers' has no effect for '{name}': appc images are not built in, and tasks that want one fail; use Docker images");
-        appc.map(|name| Warning(text(name))).into_iter().collect()
+        appc.map(|name| Warning(text(name))).into_iter().chain(self.mirror_warning()).collect()
     }
+}
+
+fn is_plain_url(text: &str) -> bool {
+    let Some(("http" | "https", rest)) = text.split_once("://") else { return false };
+    let has_host = !rest.is_empty() && !rest.starts_with(['/', ':']);
+
+    has_host && !rest.contains(['@', '?', '#', ',']) && !rest.contains(char::is_whitespace)
 }

@@ -142,7 +142,8 @@ fn images(flags: &AgentFlags) -> Result<provisioner::Settings, PlanError> {
             .map(|config| Credentials::parse(&config.0))
             .transpose();
         Ok::<_, PlanError>(images::Settings {
-            registry: images.docker_registry.clone(),
+            registry: images.default_registry().to_owned(),
+            is_mirror: images.docker_registry_mirror.is_some(),
             hadoop_home: flags.directories.hadoop_home.clone(),
             credentials: credentials
                 .map_err(|error| PlanError::flag(error.to_string()).of_containerizer())?

@@ -88,6 +88,10 @@ impl Host for Agent {
         Box::pin(super::program::succeed_with(program, call))
     }
 
+    fn work_dir(&self) -> &Path {
+        &self.work_dir
+    }
+
     fn make_directory(&self, path: &Path) -> io::Result<()> {
         store_dir::make(path, &self.work_dir)
     }

@@ -12,8 +12,8 @@ pub fn confined(name: &str, arguments: &[impl AsRef<std::ffi::OsStr>]) -> Call {
     let setup = match name {
         // The umask is for directories that a layer only implies; the store is closed to other users. A full disk is recognized by its message.
         "tar" => "umask 022; export LANGUAGE=C; ",
-        // It writes only response headers to a file, and older versions do not limit them.
-        "curl" => "ulimit -c 0; ulimit -f 8192; ",
+        // A core dump would contain credentials.
+        "curl" => "ulimit -c 0; ",
         _ => "",
     };
     let mut command = program::command("sh");
