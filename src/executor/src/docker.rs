@@ -25,5 +25,6 @@ mod inspection;
 mod kernel_log;
 mod reconnection;
 pub mod shell;
+mod unseen;
 
 pub use flags::DockerExecutorFlags;

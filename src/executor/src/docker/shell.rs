@@ -25,6 +25,7 @@ use super::flags::{ContainerFlags, DockerExecutorFlags};
 use super::identity::Identity;
 use super::inspection::Inspection;
 use super::reconnection::{Change, Reconnection};
+use super::unseen;
 use crate::checks::{Checks, Place, Report};
 use crate::docker_ping::{Outage, Ping};
 use crate::net::{self, Interest, Ready};
@@ -126,6 +127,7 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
         unattached: None,
         container: None,
         is_confirmed: false,
+        is_unseen: false,
         exited: None,
         memory: None,
         stop: None,
@@ -166,6 +168,8 @@ struct Shell<'a> {
     container: Option<Watch>,
     /// Whether that process is known to be the container's. The daemon may be in another PID namespace.
     is_confirmed: bool,
+    /// Docker has named a process that was never seen here, so only Docker can report its exit.
+    is_unseen: bool,
     exited: Option<Exited>,
     /// Where the container's memory is counted.
     memory: Option<Cgroup>,
@@ -289,6 +293,7 @@ impl Shell<'_> {
             self.memory = pid.and_then(|pid| cgroup::of_process(pid, "memory").ok()?);
             self.container = pid.and_then(Watch::open);
             self.is_confirmed = pid.is_some_and(|pid| self.identity.contains(pid));
+            self.is_unseen = pid.is_some_and(|pid| !self.identity.confirms(pid));
             let signal = found.as_ref().and_then(|(_, output)| docker::stop_signal(output));
             self.stop_signal = signal.as_deref().and_then(signal_number).unwrap_or(libc::SIGTERM);
             if let Some(ended) = self.run_ended.filter(|_| self.container_runs()) {
@@ -307,7 +312,7 @@ impl Shell<'_> {
                 return;
             }
             self.decide(now, Input::Inspected(found));
-            if started && self.container.is_none() {
+            if started && self.container.is_none() && !self.is_unseen {
                 self.decide(now, Input::ProcessEnded);
             }
         } else if let Some(mut stop) = self.stop.take_if(|stop| stop.has_exited(pid)) {
@@ -346,7 +351,11 @@ impl Shell<'_> {
             self.checks.stop();
             self.exited = Some(Exited::new(now, process));
         }
-        self.decide(now, Input::ProcessEnded);
+
+        // Otherwise, an unrelated process had the same ID in this PID namespace.
+        if !self.is_unseen {
+            self.decide(now, Input::ProcessEnded);
+        }
     }
 
     fn container_runs(&self) -> bool {
@@ -363,7 +372,11 @@ impl Shell<'_> {
         let effects = match change {
             Change::Attached => self.executor.attach(),
             // If the daemon is in another PID namespace, the watched process is not the container's.
-            Change::Stopped if self.container.take().is_some() => return self.decide(now, Input::ProcessEnded),
+            Change::Stopped if self.container.is_some() || self.is_unseen => {
+                self.container = None;
+                self.is_unseen = false;
+                return self.decide(now, Input::ProcessEnded);
+            }
             Change::Stopped => return,
             Change::Ended(status) if !self.container_runs() => {
                 self.reconnection = None;
@@ -431,6 +444,9 @@ impl Shell<'_> {
 
     fn act(&mut self, now: Instant, effect: Effect) -> Option<Input> {
         match effect {
+            Effect::Send(call) if self.is_unseen => {
+                self.transport.send(now, &crate::logger::with_failure(unseen::explain(*call)));
+            }
             Effect::Send(call) => self.transport.send(now, &crate::logger::with_failure(*call)),
             Effect::Log(severity, text) => log::write(severity, file!(), line!(), format_args!("{text}")),
             Effect::Run(task) => {
@@ -446,7 +462,12 @@ impl Shell<'_> {
             // Only the answer can end the task.
             Effect::StopInspecting if self.unconfirmed_end.is_some() => {}
             Effect::StopInspecting => (self.inspection, self.never_inspected) = (None, true),
-            Effect::StartChecks(task, pid) => self.checks.start(now, &task, &self.place(pid)),
+            Effect::StartChecks(task, pid) => {
+                if self.is_unseen && (task.check.is_some() || task.health_check.is_some()) {
+                    unseen::warn();
+                }
+                self.checks.start(now, &task, &self.place(pid));
+            }
             Effect::StopChecks => self.checks.stop(),
             Effect::Explain => match client::query(&self.settings.docker.inspect(&self.settings.name)) {
                 Ok(explanation) => self.explanation = Some(explanation),

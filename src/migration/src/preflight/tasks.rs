@@ -3,6 +3,8 @@
 //! Tasks without `checkpoint` leave nothing on disk, so the running agent is asked. Executors that it does not show, because
 //! of authentication or ACLs, are found among the processes.
 
+mod pid_namespace;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -116,6 +118,8 @@ fn checkpointed_id(work_dir: &str) -> std::io::Result<Option<String>> {
 
 /// `flags` are those of the new agent. `running` is the address of the agent that it replaces, if that answers.
 pub async fn check(flags: &AgentFlags, running: Option<&str>, report: &mut Report) {
+    pid_namespace::check(flags, report).await;
+
     let state = match running {
         Some(address) => peers::ask(peers::server(Daemon::Agent, address).agent_report()).await,
         None => None,
