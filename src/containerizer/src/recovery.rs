@@ -25,7 +25,9 @@ use crate::{ContainerId, Containerizer, Notice};
 
 impl Containerizer {
     /// Takes containers over. The ends of those that are dead already follow as notices.
-    pub async fn recover(&self, containers: Vec<Recoverable>) -> Result<(), String> {
+    pub async fn recover(&self, mut containers: Vec<Recoverable>) -> Result<(), String> {
+        findings::settle_shared_pids(&self.config().runtime_dir, &mut containers);
+
         let mut pids = BTreeSet::new();
         for container in &containers {
             // An executor stays in the checkpoints until its statuses are acknowledged, so those that exited can share an ID.

@@ -1,13 +1,14 @@
 //! Describes the containers that recovery finds, for the core and for the steps.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use container_core::recovery::{Claim, Found, Process};
 
 use crate::container::Container;
-use crate::host::process::{Handle, Leader};
+use crate::files::{checkpoint, paths};
+use crate::host::process::{Handle, Leader, bears_name};
 
 /// Who runs a container, and what its first process is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,6 +69,41 @@ impl Findings {
             is_marked,
         });
         self.containers.entry(id).or_insert(container)
+    }
+}
+
+/// If file times mislead, a running process can have the checkpointed ID of several executors.
+/// It belongs to the one whose name it bears, and the others have exited.
+pub(super) fn settle_shared_pids(runtime_dir: &Path, containers: &mut [Recoverable]) {
+    let mut claims = BTreeMap::<i32, usize>::new();
+    for pid in containers.iter().filter_map(|one| one.forked_pid) {
+        *claims.entry(pid).or_default() += 1;
+    }
+
+    for Recoverable {
+        container,
+        forked_pid,
+        ..
+    } in containers
+    {
+        if let Some(pid) = *forked_pid
+            && claims[&pid] > 1
+            && may_run(pid, container)
+            && !bears_name(pid, container)
+            && forget_pid(runtime_dir, container, pid).is_ok()
+        {
+            tracing::warn!("Process {pid} no longer belongs to container {container}");
+            *forked_pid = None;
+        }
+    }
+}
+
+/// The container's cleanup would kill the process that its runtime directory names.
+fn forget_pid(runtime_dir: &Path, container: &str, pid: i32) -> std::io::Result<()> {
+    let file = paths::container(runtime_dir, container).join(paths::PID);
+    match checkpoint::read_pid(&file) {
+        Ok(recorded) if recorded != Some(pid) => Ok(()),
+        Ok(_) | Err(_) => std::fs::remove_file(file),
     }
 }
 
