@@ -1,5 +1,7 @@
 //! The records of HTTP requests: who asked for what, and the answer. The audit file gets those of changes and refusals.
 
+mod checks;
+
 use std::fmt::Display;
 use std::sync::{Arc, OnceLock};
 
@@ -74,6 +76,7 @@ fn level(exchange: &Exchange) -> Level {
         .or_else(|| endpoint.strip_prefix("/slave(1)/"))
     {
         None | Some("health" | "redirect") => Level::Debug,
+        Some(_) if checks::has_sent(exchange) => Level::Debug,
         Some(_) => Level::Info,
     }
 }
@@ -186,8 +189,15 @@ fn record_call(exchange: &Exchange, response: Option<&Response>, outcome: Outcom
     let answer = response.map_or("the client has left".to_owned(), |response| {
         response.status.to_string()
     });
+
+    let is_routine = matches!(outcome, Outcome::Accepted) && checks::has_sent(exchange);
+    let mut log = checks::ShownAt(if is_routine {
+        Level::Debug
+    } else {
+        Level::Info
+    });
     info!(
-        Log,
+        log,
         [fields],
         "{} by principal '{}' from {}{}: {answer}{}",
         part("Call ", Field::Call),
@@ -198,32 +208,46 @@ fn record_call(exchange: &Exchange, response: Option<&Response>, outcome: Outcom
     );
 }
 
+/// The agent calls this once it has described an operator call. Returns the level of its records.
+pub fn described(request: &Request) -> Level {
+    if checks::may_send(request) {
+        record_arrival(request);
+    }
+    request.exchange.as_deref().map_or(Level::Info, level)
+}
+
+fn record_arrival(request: &Request) {
+    let Some(exchange) = &request.exchange else {
+        return;
+    };
+    let headers = written(|f| {
+        for name in ["User-Agent", "X-Forwarded-For"] {
+            if let Some(value) = request.headers.get(name) {
+                write!(
+                    f,
+                    " with {name}='{}'",
+                    String::from_utf8_lossy(value.as_bytes())
+                )?;
+            }
+        }
+        Ok(())
+    });
+    record!(
+        level(exchange),
+        Log,
+        [Client(exchange)],
+        "HTTP {} for {} from {}{headers}",
+        exchange.method,
+        url(exchange),
+        exchange.client
+    );
+}
+
 impl Observer for Requests {
     fn admitted(&self, request: &Request) {
-        let Some(exchange) = &request.exchange else {
-            return;
-        };
-        let headers = written(|f| {
-            for name in ["User-Agent", "X-Forwarded-For"] {
-                if let Some(value) = request.headers.get(name) {
-                    write!(
-                        f,
-                        " with {name}='{}'",
-                        String::from_utf8_lossy(value.as_bytes())
-                    )?;
-                }
-            }
-            Ok(())
-        });
-        record!(
-            level(exchange),
-            Log,
-            [Client(exchange)],
-            "HTTP {} for {} from {}{headers}",
-            exchange.method,
-            url(exchange),
-            exchange.client
-        );
+        if !checks::may_send(request) {
+            record_arrival(request);
+        }
     }
 
     fn ended(&self, exchange: &Exchange, response: Option<&Response>) -> Option<Hold> {
@@ -233,8 +257,13 @@ impl Observer for Requests {
             status.filter(|status| *status != 202 || purpose == Some(Purpose::Change))
         {
             let took = exchange.began.elapsed();
+            let is_failed_check = !status.is_success() && checks::has_sent(exchange);
             record!(
-                level(exchange),
+                if is_failed_check {
+                    Level::Info
+                } else {
+                    level(exchange)
+                },
                 Log,
                 [Client(exchange), took, (Field::Status, status.as_u16())],
                 "HTTP {} for {} from {}: '{status}' after {}.{:03}ms",

@@ -3,7 +3,7 @@
 use libprocess::http::Request;
 use libprocess::http::observe::Purpose::{Change, Read};
 use logging::Log;
-use record::{Field, Fields, info};
+use record::{Field, Fields, record};
 
 use super::provider_configs::ConfigChange;
 use super::validation::AgentCall;
@@ -12,7 +12,9 @@ use super::validation::AgentCall;
 pub fn describe(request: &Request, name: &str, call: Option<&AgentCall>) {
     let mut fields = Fields::of(&[&(Field::Call, name)]);
     let Some(call) = call else {
-        return request.describe(Change, &[&fields]);
+        request.describe(Change, &[&fields]);
+        daemon::requests::described(request);
+        return;
     };
     let mut container = |id: &containerizer::ContainerId| {
         fields.set(Field::Container, id);
@@ -64,13 +66,16 @@ pub fn describe(request: &Request, name: &str, call: Option<&AgentCall>) {
         .as_ref()
         .map(|object| format!(" {word} {object}"))
         .unwrap_or_default();
-    info!(
-        Log,
-        [fields, request.client],
-        "Processing {name} call{about}"
-    );
     request.describe(
         purpose,
         &[&fields, &object.map(|object| (Field::Object, object))],
+    );
+
+    let level = daemon::requests::described(request);
+    record!(
+        level,
+        Log,
+        [fields, request.client],
+        "Processing {name} call{about}"
     );
 }

@@ -39,12 +39,25 @@ impl ContainerId {
         self.parent.as_deref().map_or(self, ContainerId::root)
     }
 
+    /// Whether it is named like one attempt of a command check in a task group.
+    pub fn is_check(&self) -> bool {
+        self.parent.is_some() && self.value.starts_with("check-")
+    }
+
     /// The message.
     pub fn to_proto(&self) -> mesos::ContainerId {
         let parent = self.parent.as_ref().map(|parent| Box::new(parent.to_proto()));
         mesos::ContainerId { value: self.value.clone(), parent }
     }
 }
+
+/// Logs a routine step of a container. Those of checks, which can run every second, are verbose.
+macro_rules! log_step {
+    ($id:expr, $($event:tt)+) => {
+        if $id.is_check() { tracing::debug!($($event)+) } else { tracing::info!($($event)+) }
+    };
+}
+pub(crate) use log_step;
 
 impl From<&mesos::ContainerId> for ContainerId {
     fn from(id: &mesos::ContainerId) -> ContainerId {

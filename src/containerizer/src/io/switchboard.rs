@@ -162,7 +162,7 @@ impl Switchboard {
             session: true,
         })
         .map_err(|error| format!("Failed to create io switchboard server process: {}", stout::strerror(&error)))?;
-        tracing::info!("Created I/O switchboard server (pid: {pid}) listening on socket file '{socket}'");
+        tracing::debug!("Created I/O switchboard server (pid: {pid}) on socket '{socket}'");
         let handle = Handle::open(pid).map_err(|error| stout::strerror(&error))?;
         Ok((Switchboard { socket: Some(socket.into()), ..Switchboard::watched(handle) }, wires.container))
     }

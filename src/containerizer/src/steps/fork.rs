@@ -9,6 +9,7 @@ use proto::json::{Json, Sorted};
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 
 use crate::concurrency::blocking;
+use crate::container::id::log_step;
 use crate::container::{Container, Launch, LaunchRequest};
 use crate::files::{checkpoint, paths, runtime_dir};
 use crate::host::launcher::Launcher;
@@ -228,7 +229,12 @@ impl Fork {
         if self.agent.launcher == LauncherKind::Posix {
             crate::host::systemd::detach(&self.agent, pid);
         }
-        tracing::info!(target: "launcher.cpp", container = %id, "Forked child with pid '{pid}' for container '{id}'");
+        log_step!(
+            id,
+            target: "launcher.cpp",
+            container = %id,
+            "Forked child with pid '{pid}' for container '{id}'"
+        );
         let handle = Handle::open(pid).map_err(|error| {
             process::end_child(pid);
             let _ = self.launcher.destroy(id, None, None);

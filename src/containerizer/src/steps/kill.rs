@@ -10,6 +10,7 @@ use launch::container::NOTHING_LEFT;
 use crate::ContainerId;
 use crate::concurrency::blocking::{self, Dependency};
 use crate::container::Container;
+use crate::container::id::log_step;
 use crate::error::{Error, with_async_retries};
 use crate::files::runtime_dir;
 use crate::host::launcher::Launcher;
@@ -33,7 +34,7 @@ pub async fn run(
         (Cause::FoundExited | Cause::NeverForked, _) | (Cause::LaunchFailed, Some(_)) => {}
         (_, None) => return (None, Ok(())),
         (_, Some(_)) => {
-            tracing::info!(container = %id, "Destroying container {id} in RUNNING state")
+            log_step!(id, container = %id, "Destroying container {id} in RUNNING state")
         }
     }
     let result = loop {

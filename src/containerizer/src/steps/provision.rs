@@ -10,6 +10,7 @@ use proto::mesos::slave::container_config::Docker;
 use crate::concurrency::blocking::{self, Dependency};
 use crate::concurrency::queues;
 use crate::container::Launch;
+use crate::container::id::log_step;
 use crate::files::runtime_dir::{self, launched_with};
 use crate::files::sandbox;
 use crate::provisioner::Provisioner;
@@ -53,7 +54,7 @@ pub async fn run(
     launch: &mut Launch,
 ) -> Result<(), String> {
     let id = launch.container.id.clone();
-    tracing::info!(container = %id, "Starting container {id}");
+    log_step!(id, container = %id, "Starting container {id}");
     if launch.owner == Owner::Agent {
         let request = &mut launch.request;
         hooks::launch::before(

@@ -5,6 +5,7 @@ use proto::mesos::TaskState;
 use proto::mesos::slave::ContainerLimitation;
 
 use crate::ContainerId;
+use crate::container::id::log_step;
 use crate::host::process::Handle;
 use crate::io::switchboard::Switchboard;
 use crate::isolator::Isolators;
@@ -26,7 +27,7 @@ pub async fn run(
         }
         Some(limitation) = switchboard_failed => Some(limited(limitation)),
         () = process.ended() => {
-            tracing::info!(container = %id, "Container {id} has exited");
+            log_step!(id, container = %id, "Container {id} has exited");
             isolators.exceeded(id).map(limited)
         }
     }

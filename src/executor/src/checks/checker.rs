@@ -35,6 +35,8 @@ pub struct Checker {
     first_probe: Instant,
     /// Set while an HTTP check needs no `curl`.
     request: Option<Request>,
+    /// Only a change is logged.
+    last_result: Option<CheckStatusInfo>,
 }
 
 impl Checker {
@@ -51,7 +53,17 @@ impl Checker {
             Target::Http { url } if !http::curl_is_configured(uid) => Request::of(url),
             _ => None,
         };
-        Checker { spec, task_id: task_id.to_owned(), place: place.clone(), state, leftover: None, docker_socket, first_probe, request }
+        Checker {
+            spec,
+            task_id: task_id.to_owned(),
+            place: place.clone(),
+            state,
+            leftover: None,
+            docker_socket,
+            first_probe,
+            request,
+            last_result: None,
+        }
     }
 
     /// What is checked.
@@ -156,7 +168,10 @@ impl Checker {
         self.leave(State::Waiting(now + self.spec.interval.to_std()));
         match ending {
             Ending::Result(outcome) => {
-                if let Ok(status) = &outcome {
+                let before = std::mem::replace(&mut self.last_result, outcome.clone().ok());
+                if let Ok(status) = &outcome
+                    && before != self.last_result
+                {
                     info!("{} for task '{}' returned: {}", self.spec.name, self.task_id, shown(status));
                 }
                 Some(outcome)

@@ -97,7 +97,7 @@ impl Session {
         if let (Step::Waiting(..), Some(task)) = (&self.step, &self.container.parent)
             && wait_status(&answer).is_some_and(|status| status != 0)
         {
-            self.output.append_to_stderr(task);
+            self.output.report_failure(task);
         }
         match &mut self.step {
             Step::Removing(_) if answer.code == 200 => {
@@ -108,7 +108,7 @@ impl Session {
             }
             Step::Removing(_) => Some(unavailable(refusal("removing the container of the last check", &answer))),
             Step::Running(_) if answer.code == 200 => {
-                self.output = SessionOutput::log(&answer.body);
+                self.output = SessionOutput::parse(&answer.body);
                 self.wait(Verdict::ExitStatus)
             }
             Step::Running(_) => self.wait(Verdict::Known(unavailable(refusal("launching the check", &answer)))),
@@ -131,7 +131,7 @@ impl Session {
             // The command gets its whole timeout once it has started.
             Step::Running(_) if self.is_starting() => None,
             Step::Running(ref exchange) => {
-                self.output = SessionOutput::log(exchange.received());
+                self.output = SessionOutput::parse(exchange.received());
                 self.wait(Verdict::TimedOut(why))
             }
             Step::Waiting(..) => None,

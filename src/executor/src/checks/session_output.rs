@@ -1,5 +1,5 @@
-//! The output of a check in a nested container. The executor logs it. That of a failed check also goes to the task's `stderr`,
-//! where command tasks have it.
+//! The output of a check in a nested container. If the check fails, the executor logs it, and adds
+//! it to the task's `stderr`, where command tasks have it.
 
 use std::io::{self, Write};
 use std::path::Path;
@@ -13,11 +13,14 @@ use proto::mesos::agent::{ProcessIo, process_io};
 const MAX_KEPT: usize = 4096;
 
 #[derive(Default)]
-pub(super) struct SessionOutput(String);
+pub(super) struct SessionOutput {
+    stdout: Vec<u8>,
+    stderr: Vec<u8>,
+}
 
 impl SessionOutput {
-    /// Logs the records of a session, which may be cut off.
-    pub fn log(body: &[u8]) -> SessionOutput {
+    /// Reads the records of a session, which may be cut off.
+    pub fn parse(body: &[u8]) -> SessionOutput {
         let mut stdout = Vec::new();
         let mut stderr = Vec::new();
         let mut records = proto::recordio::Decoder::new(launch::net::MAX_RECORD);
@@ -35,12 +38,16 @@ impl SessionOutput {
                 process_io::data::Type::Stdin | process_io::data::Type::Unknown => {}
             }
         }
+        SessionOutput { stdout, stderr }
+    }
+
+    pub fn report_failure(&self, task: &ContainerId) {
         let mut kept = String::new();
-        for (name, bytes) in [("stdout", stdout), ("stderr", stderr)] {
+        for (name, bytes) in [("stdout", &self.stdout), ("stderr", &self.stderr)] {
             if let Some(end) = bytes.rchunks(MAX_KEPT).next() {
                 info!(
                     "Output of the check ({name}):\n{}",
-                    String::from_utf8_lossy(&bytes)
+                    String::from_utf8_lossy(bytes)
                 );
                 kept += &format!(
                     "Output of the failed check ({name}):\n{}\n",
@@ -48,12 +55,9 @@ impl SessionOutput {
                 );
             }
         }
-        SessionOutput(kept)
-    }
 
-    pub fn append_to_stderr(&self, task: &ContainerId) {
-        if !self.0.is_empty()
-            && let Err(error) = self.append(task)
+        if !kept.is_empty()
+            && let Err(error) = Self::append(task, &kept)
         {
             warning!(
                 "Failed to add the check's output to the task's stderr: {}",
@@ -62,11 +66,11 @@ impl SessionOutput {
         }
     }
 
-    fn append(&self, task: &ContainerId) -> io::Result<()> {
+    fn append(task: &ContainerId, text: &str) -> io::Result<()> {
         // The working directory is the executor's sandbox. The task may have another user, so none of its links is followed.
         let path = Path::new("containers").join(&task.value).join("stderr");
         Held::trusted(".")?
             .append(path, 0o644)?
-            .write_all(self.0.as_bytes())
+            .write_all(text.as_bytes())
     }
 }
