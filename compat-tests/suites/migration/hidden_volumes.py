@@ -12,12 +12,13 @@ import textwrap
 
 import pytest
 
-from harness import cni, http, shared_root, takeover
+from harness import cni, http, messages, shared_root, takeover
 from harness.cluster import BIN_DIR, REPOSITORY, mounts_below
 from harness.long import long
 from harness.preflight import preflight
 from harness.reboot import powered_off
 from harness.takeover import ROOT, node  # noqa: F401
+from harness.tasks import command_task
 from harness.waiting import eventually
 from harness.zookeeper import FollowingAgent
 from suites.migration.support.gate import UNDECIDED, Gate
@@ -294,3 +295,63 @@ def test_under_a_private_root_a_disk_stays_visible_and_mounts_reach_running_cont
     writers.finish("command")
     eventually(lambda: not holders(), 30, "no container holds the volume")
     writers.finish()
+
+
+@pytest.mark.parametrize("has_file", [False, True])
+def test_directories_beneath_a_disk_are_evidence_only_with_a_file(node, has_file):
+    site = node("ours", **FLAGS)
+    disk = site.agent.work_dir / "volumes"
+    (disk / "roles/dev/old").mkdir(parents=True)
+    if has_file:
+        (disk / "roles/dev/old/table").touch()
+
+    mount("-t", "tmpfs", "none", disk)
+    assert named(site.foreseen()["warning"]) == [set(), {disk} if has_file else set()]
+
+
+def test_a_reused_task_id_that_gained_a_volume_does_not_keep_its_first_sandbox(node):
+    site = node("ours", **FLAGS)
+    writers = Writers(site)
+    writers.batch.start("job", "until [ -e job/table ]; do sleep 0.1; done")
+    (first,) = (path.resolve() for path in sandboxes(site)[0].glob("executors/job/runs/latest"))
+    (first / "job").mkdir()
+    (first / "job/table").write_text("scratch")
+    writers.batch.finish(["job"])
+    eventually(lambda: not site.agent.state()["frameworks"], 60)
+    writers.start("job", on_host=True)
+    writers.finish()
+    assert named(site.foreseen()["warning"]) == [set(), set()]
+
+    # Other releases do not keep the first run's info.
+    next(site.agent.work_dir.glob(f"meta/**/{first.name}/executor.info")).unlink()
+    site.replace("ours", **COLLECT_AT_ONCE)
+    eventually(lambda: not sandboxes(site), 60, "the sandboxes are collected")
+
+
+@pytest.mark.parametrize("path", ["data", "./data/part"])
+def test_a_parent_volume_over_a_host_volume_does_not_keep_its_sandbox(node, tmp_path, path):
+    site = node("ours", **FLAGS)
+    batch = Writers(site).batch
+    source = {"type": "SANDBOX_PATH", "sandbox_path": {"type": "PARENT", "path": path}}
+    shared = {"container_path": "shared", "mode": "RW", "source": source}
+    hosted = {"container_path": "data", "mode": "RW", "host_path": str(tmp_path)}
+    script = f"until [ -e {tmp_path}/go ]; do sleep 0.1; done; echo row >shared/table"
+
+    def operations(offer):
+        task = command_task("task", offer, script, container={"type": "MESOS", "volumes": [shared]})
+        executor = {"type": "DEFAULT", "executor_id": {"value": "pod"},
+                    "framework_id": offer["framework_id"],
+                    "container": {"type": "MESOS", "volumes": [hosted]},
+                    "resources": messages.resources(0.1, 32, 32, role="dev")}
+        launch = {"executor": executor, "task_group": {"tasks": [task]}}
+        return [{"type": "LAUNCH_GROUP", "launch_group": launch}]
+
+    batch.accept(operations)
+    batch.wait(["task"], ["TASK_RUNNING"])
+    (tmp_path / "go").touch()
+    batch.finish(["task"])
+    assert rows(sandboxes(site)[0] / "executors/pod/runs/latest" / path) == ["row"]
+    assert named(site.foreseen()["warning"]) == [set(), set()]
+
+    site.replace("ours", **COLLECT_AT_ONCE)
+    eventually(lambda: not sandboxes(site), 60, "the sandboxes are collected")

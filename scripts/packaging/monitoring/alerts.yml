@@ -104,11 +104,11 @@ groups:
         annotations:
           summary: "{{ $value }} frameworks or roles have the finding {{ $labels.finding }}. Run mesos doctor."
       - alert: MesosDataAtRisk
-        expr: mesos_master_findings{finding=~"volumes_hidden|disk_read_only"} > 0
+        expr: mesos_master_findings{finding=~"volumes_hidden|volumes_unmounted|disk_read_only"} > 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Machines have the finding {{ $labels.finding }}. Run mesos doctor."
+          summary: "The cluster has the finding {{ $labels.finding }}. Run mesos doctor."
       - alert: MesosMastersInTrouble
         expr: mesos_master_findings{finding=~"zookeeper_unreachable|no_leader|quorum_lost|quorum_wrong|masters_missing|masters_unreachable"} > 0
         for: 5m

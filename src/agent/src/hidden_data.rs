@@ -16,7 +16,7 @@ use containerizer::{ContainerId, paths, shared_mounts};
 use linux::mounts::{self, Mount};
 
 pub use self::monitor::Monitor;
-use self::view::View;
+use self::view::{Expected, View};
 use self::volumes::MountPoint;
 use crate::recovery::directories;
 
@@ -29,7 +29,7 @@ const SANDBOX_DEPTH: usize = 7;
 /// Something that an operator must repair.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Finding {
-    /// A mount point that has content of its own.
+    /// A mount point that has files of its own.
     DivertedWrites(PathBuf),
     /// A mount, of the host or of a container, to which its path no longer leads.
     HiddenMount(PathBuf),
@@ -212,14 +212,11 @@ impl Survey {
     fn diverted_in(&self, view: &View<'_>, sandbox: &Path) -> io::Result<Vec<PathBuf>> {
         let mut points = volumes::mount_points(&self.places.checkpoints.join(sandbox))?;
         let hidden = self.suspects.get(sandbox).into_iter().flatten();
-        points.extend(hidden.map(|path| MountPoint {
-            path: path.clone(),
-            since: None,
-        }));
+        points.extend(hidden.map(|path| MountPoint::at(path)));
         let mut found = Vec::new();
         for point in points {
-            let path = sandbox.join(point.path);
-            if view.has_content(&path, point.since)? {
+            let path = sandbox.join(&point.path);
+            if view.has_content(&path, &point.expected)? {
                 found.push(self.places.sandboxes.join(path));
             }
         }
@@ -241,7 +238,11 @@ impl Survey {
             };
             let is_disk = !path.starts_with("provisioner/containers")
                 && self.places.split(&mount.target).is_none();
-            if is_disk && view.has_content(path, None).unwrap_or(false) {
+            if is_disk
+                && view
+                    .has_content(path, &Expected::default())
+                    .unwrap_or(false)
+            {
                 found.push(mount.target.clone());
             }
         }

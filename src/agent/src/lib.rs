@@ -6,6 +6,7 @@
 //!   reach it, [`storage`] makes checkpoints durable, [`recovery`] reads them, [`streams`] are the executors' event
 //!   streams, which may come through the [`executor_socket`].
 //! * [`hidden_data`]: mounts that an earlier release hid, and the writes that missed them.
+//! * [`strays`]: the sandboxes that no checkpoint names.
 //! * [`local_providers`]: resource providers that the agent itself runs.
 //! * [`http`]: the endpoints and APIs; [`views`]: what they show, built from snapshots; [`metrics`].
 //!
@@ -38,6 +39,7 @@ mod reload;
 mod series;
 pub mod shell;
 pub mod storage;
+pub mod strays;
 pub mod streams;
 pub mod views;
 mod vitals;

@@ -29,6 +29,7 @@ use crate::hooks::HookCalls;
 use crate::old_sandboxes::OldSandboxes;
 use crate::recovery::HistoryReader;
 use crate::storage::Storage;
+use crate::strays::{self, Strays};
 use crate::streams::Streams;
 
 /// The process id of every agent; peers and operators rely on it.
@@ -128,6 +129,8 @@ pub struct Parts {
     pub history: HistoryReader,
     /// Knows the sandboxes that must not be collected.
     pub hidden_data: Arc<Monitor>,
+    /// For the sandboxes that no checkpoint names.
+    pub strays: strays::Settings,
 }
 
 /// The loop.
@@ -140,6 +143,7 @@ pub struct Shell {
     history: HistoryReader,
     hidden_data: Arc<Monitor>,
     old_sandboxes: Arc<OldSandboxes>,
+    pub(crate) strays: Arc<Strays>,
     files: Files,
     authorizer: SharedAuthorizer,
     storage: Storage,
@@ -172,6 +176,7 @@ impl Shell {
         let handle = Handle { inputs, state, ids: Arc::new(AtomicU64::new(1)) };
         // The channel was made just now.
         let _ = answered.send(parts.first);
+        let storage = Storage::start(&parts.work_dir, answered.clone())?;
         let shell = Self {
             agent: parts.agent,
             node: parts.node,
@@ -182,7 +187,8 @@ impl Shell {
             old_sandboxes: OldSandboxes::install(&parts.work_dir, &parts.files, &parts.authorizer),
             files: parts.files,
             authorizer: parts.authorizer,
-            storage: Storage::start(&parts.work_dir, answered.clone())?,
+            strays: Strays::new(parts.strays, handle.watch(), storage.clone()),
+            storage,
             work_dir: parts.work_dir,
             detection: Detection::new(parts.detector),
             credential: parts.credential,

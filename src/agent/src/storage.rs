@@ -28,6 +28,7 @@ use state_store::Reserve;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
+use crate::strays;
 use error::{at, without_errno};
 use lane::{Order, WorkDirectory, serve};
 pub(crate) use providers::{directory as providers_directory, read as read_providers, write as write_providers};
@@ -226,7 +227,10 @@ impl Writer {
                 let path = format!("{}/task.updates", paths::task(&self.meta, run, task));
                 append(Path::new(&path), &checkpoint::record(&**record)).map_err(|error| at(Path::new(&path), &error))
             }
-            Write::Touch { path } => touch(Path::new(path)),
+            Write::Touch { path } => {
+                strays::record::note_end(Path::new(path));
+                touch(Path::new(path))
+            }
             Write::DrainConfig { slave, config } => {
                 let path = format!("{}/drain.config", paths::slave(&self.meta, slave));
                 match config {
@@ -244,7 +248,12 @@ impl Writer {
     }
 
     fn sandbox(&self, run: &RunPath, user: Option<&str>) -> Result<(), WriteError> {
-        make_run_directory(&paths::run(&self.work_dir, run), user)?;
+        let sandbox = paths::run(&self.work_dir, run);
+        let recorded = strays::record::create(sandbox.as_ref());
+        // If both fail, frameworks know this error.
+        make_run_directory(&sandbox, user)?;
+        recorded.map_err(|error| at(sandbox.as_ref(), &error))?;
+
         point(&paths::latest_run(&self.work_dir, run), &paths::run(&self.work_dir, run))
     }
 
@@ -252,6 +261,11 @@ impl Writer {
         let directory = paths::executor(&self.meta, &run.slave, &run.framework, &run.executor);
         let mut info = info.clone();
         downgrade(&mut info.resources);
+
+        // The survey for diverted writes needs the volumes of the previous run, if there is one.
+        let previous = format!("{directory}/runs/latest/executor.info");
+        let _ = std::fs::hard_link(format!("{directory}/executor.info"), previous);
+
         save_message(&format!("{directory}/executor.info"), &info)?;
         save(&format!("{directory}/executor_generated_for_command_task"), if generated { b"1" } else { b"0" })?;
         let run_directory = paths::run(&self.meta, run);

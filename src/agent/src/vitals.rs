@@ -15,6 +15,7 @@ use crate::hidden_data::Monitor;
 use crate::launch_phase::{LaunchPhase, phases};
 use crate::recovery::to_time;
 use crate::shell::Handle;
+use crate::strays::Strays;
 
 const MOST_LAUNCHES: usize = 200;
 const MOST_STUCK_GROUPS: usize = 20;
@@ -25,6 +26,7 @@ pub struct Reporter {
     containerizer: Containerizer,
     outages: Outages,
     hidden_data: Arc<Monitor>,
+    strays: Arc<Strays>,
     grace_period: f64,
     directories: Vec<Directory>,
     http_credentials: Passwords,
@@ -37,6 +39,7 @@ impl Reporter {
         containerizer: &Containerizer,
         outages: Outages,
         hidden_data: Arc<Monitor>,
+        strays: Arc<Strays>,
         http_credentials: Passwords,
     ) -> Self {
         let grace_period = flags
@@ -48,6 +51,7 @@ impl Reporter {
             containerizer: containerizer.clone(),
             outages,
             hidden_data,
+            strays,
             grace_period: grace_period.to_std().as_secs_f64(),
             directories: directories_of_flags(flags),
             http_credentials,
@@ -65,6 +69,7 @@ impl Reporter {
             launches: self.launches(&snapshot),
             stuck: self.stuck(),
             hidden_data: self.hidden_data(),
+            untracked_sandboxes: self.strays.kept(),
             directories: disk_roots(&snapshot)
                 .chain(self.directories.clone())
                 .collect(),

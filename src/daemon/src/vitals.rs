@@ -64,6 +64,8 @@ pub struct Vitals {
     pub stuck: Vec<StuckContainers>,
     /// An agent's hidden mounts and diverted writes, as lines for operators.
     pub hidden_data: Vec<String>,
+    /// How many sandboxes an agent keeps for lack of `--gc_untracked_sandboxes`.
+    pub untracked_sandboxes: usize,
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]

@@ -22,6 +22,7 @@ mod quiet;
 pub(crate) mod report;
 mod retired;
 mod rounds;
+mod sandbox_data;
 mod scene;
 mod schedulers;
 mod settled;

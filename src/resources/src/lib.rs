@@ -39,6 +39,7 @@ mod scalar;
 mod set;
 mod store;
 pub mod surprises;
+pub mod unmounted;
 mod validation;
 mod value;
 

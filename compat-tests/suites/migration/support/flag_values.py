@@ -233,6 +233,7 @@ AGENT: dict[str, Group] = {
     },
     "garbage": {
         **each("gc_delay disk_watch_interval container_disk_watch_interval", TIME),
+        **each("gc_untracked_sandboxes", SWITCH),
         **each("gc_non_executor_container_sandboxes enforce_container_disk_quota fast_disk_quota_enforcement xfs_kill_containers", SWITCH),
         "gc_disk_headroom": values("0 0.5", "2 -1 half"),
         "xfs_project_range": values("[5-10]", "5 [0-10]"),
@@ -268,6 +269,7 @@ AGENT: dict[str, Group] = {
         "docker": values("<case>/bin/docker", "<case>/missing <case>/bin/failing"),
         "docker_socket": values("<case>/docker.sock", "relative"),
         "docker_mesos_image": TEXT,
+        "docker_registry_mirror": values("http://127.0.0.1:<closed>/hub", "'' <case>/empty"),
         "docker_registry": values("http://127.0.0.1:<closed> <case>/empty", "'' <case>/missing"),
         "docker_config": message({"auths": {}}, odd=({"auths": 1},)),
         "image_providers": values("docker", "appc rocket docker,docker"),

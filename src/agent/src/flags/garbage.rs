@@ -17,6 +17,10 @@ stout::flags! {
         gc_disk_headroom: f64 = 0.1, Implemented;
         /// Also garbage collect the sandboxes of nested and standalone containers.
         gc_non_executor_container_sandboxes: bool = false, Implemented, since Apache(7);
+        /// Also garbage collect the sandboxes that no checkpoint names and that Apache Mesos
+        /// or a release before 0.7.0 created. The agent's log lists them. They may hold the
+        /// only copy of some data. `--gc_delay` counts from when the agent finds them unused.
+        gc_untracked_sandboxes: bool = false, Implemented, since Own(7);
         /// How often the agent checks disk usage to decide which sandboxes to delete.
         disk_watch_interval: Duration = Duration::from_mins(1), Implemented;
         /// How often `disk/du`, or `disk/xfs` with `--xfs_kill_containers`, checks the disk

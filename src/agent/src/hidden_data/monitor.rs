@@ -93,7 +93,7 @@ impl Monitor {
     /// Whether a call may remove a container's sandbox.
     pub async fn check_container_removal(self: &Arc<Self>, id: &ContainerId) -> Result<(), Kept> {
         // Each command check removes its previous container, which has no volumes. It must not wait for the survey.
-        if id.parent.is_none() || id.value.starts_with("check-") {
+        if id.parent.is_none() || id.is_check() {
             return Ok(());
         }
         let monitor = Arc::clone(self);

@@ -22,6 +22,7 @@ use crate::http::{self, Context};
 use crate::local_providers::{LocalProviders, Profiles, Surroundings, profiles};
 use crate::plan::ModulePlan;
 use crate::shell::{Handle, PROCESS_ID};
+use crate::strays::Strays;
 use crate::vitals::Reporter;
 use crate::{image_gc, metrics, oversubscription, series};
 
@@ -87,6 +88,7 @@ pub(super) struct Services<'a> {
     pub log: LogControl,
     pub dropped_fields: daemon::DroppedFields,
     pub hidden_data: Arc<Monitor>,
+    pub strays: Arc<Strays>,
     pub http_credentials: Passwords,
 }
 
@@ -103,6 +105,8 @@ impl Services<'_> {
         if let Some(limits) = modules.load_limits {
             tokio::spawn(limits.watch(self.handle.inputs().clone()));
         }
+        let strays = Arc::clone(&self.strays);
+        tokio::spawn(strays.run(self.containerizer.clone(), self.handle.inputs().clone()));
         let metrics = self.measure(&modules.host, pulls)?;
         if let Some(config) = self
             .image_gc()
@@ -138,6 +142,7 @@ impl Services<'_> {
             &self.containerizer,
             outages,
             Arc::clone(&self.hidden_data),
+            Arc::clone(&self.strays),
             self.http_credentials.clone(),
         );
         daemon::vitals::serve(

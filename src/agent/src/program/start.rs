@@ -22,7 +22,9 @@ use crate::flags::AgentFlags;
 use crate::hidden_data::{Monitor, Places};
 use crate::plan::{CorePlan, Plan, SecurityPlan, kernel};
 use crate::shell::{Handle, PROCESS_ID, Parts, Shell};
-use crate::{executor_socket, hooks, http, intake, launcher_dir, recovery, reload, work_dir_lock};
+use crate::{
+    executor_socket, hooks, http, intake, launcher_dir, recovery, reload, strays, work_dir_lock,
+};
 
 /// An agent at work in this process.
 pub struct Running {
@@ -114,6 +116,7 @@ async fn run_phases(
     let (shell, handle) = Shell::new(Parts {
         history: recovery::HistoryReader::new(&config, flags.directories.runtime_dir.as_ref()),
         hidden_data: Arc::clone(&hidden_data),
+        strays: strays::Settings::new(&core.work_dir, &first, flags.garbage.gc_untracked_sandboxes),
         agent: Agent::new(config),
         node: node.clone(),
         containerizer: (containerizer.clone(), notices),
@@ -146,6 +149,7 @@ async fn run_phases(
         log,
         dropped_fields,
         hidden_data,
+        strays: Arc::clone(&shell.strays),
         http_credentials,
     };
     services.start(modules, pulls, csi, files, socket)?;

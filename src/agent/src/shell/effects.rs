@@ -87,8 +87,9 @@ impl Shell {
             Effect::InspectPath { path } => {
                 // Thousands come at once after a restart: not a thread for each.
                 let answered = self.answered.clone();
+                let of_stray = self.strays.unused_since(path.as_ref());
                 self.storage.then(move || {
-                    let modified = recovery::modified(path.as_ref());
+                    let modified = of_stray.or_else(|| recovery::modified(path.as_ref()));
                     let _ = answered.send(Event::PathInspected { path, modified });
                 });
             }
@@ -204,7 +205,12 @@ impl Shell {
         self.old_sandboxes.remove(&path);
         let (work_dir, containerizer) = (PathBuf::from(&self.work_dir), self.containerizer.clone());
         let hidden_data = self.hidden_data.clone();
+        let strays = self.strays.clone();
         self.elsewhere(move || {
+            if let Err(spared) = strays.check_removal(path.as_ref()) {
+                return Event::PathRemoved { path, result: Err(spared.to_string()) };
+            }
+
             let result = match PathBuf::from(&path).strip_prefix(&work_dir) {
                 Ok(relative) if !path.split('/').any(|part| part == "..") => hidden_data
                     .check_removal(relative)
@@ -213,6 +219,7 @@ impl Shell {
                 Ok(_) | Err(_) => Err("not under the work directory".to_owned()),
             };
             if result.is_ok() {
+                strays.removed(path.as_ref());
                 containerizer.sandbox_collected(PathBuf::from(&path));
             }
             Event::PathRemoved { path, result }

@@ -37,6 +37,7 @@ pub struct Doctor {
         "schedulers_refused", "frameworks_removed", "frameworks_flapping", "offers_blocked",
         "launches_rejected", "work_stalled", "services_unhealthy", "hosts_unmatched",
         "agents_unused", "quota_too_low", "volumes_hidden", "credentials_without_secret",
+        "volumes_unmounted",
     ])]
     ignore: Vec<String>,
     /// Also list the findings of this period, such as 12h, including those that have cleared

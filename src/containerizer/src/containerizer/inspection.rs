@@ -1,5 +1,6 @@
 //! Queries about containers: statistics, status and metrics. None waits for a step.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -117,6 +118,22 @@ impl Containerizer {
             });
             listed.map(|one| one.key().id.clone()).collect()
         })
+    }
+
+    /// [`Self::ids`], and the running Docker containers that this agent does not manage.
+    pub async fn live_ids(&self) -> Result<BTreeSet<String>, String> {
+        let mut ids = BTreeSet::from_iter(self.ids());
+
+        if let Some(settings) = &self.config().docker {
+            let listed = docker::cli::ask(settings, &settings.docker.list_running()).await?;
+            listed.result?;
+
+            for container in ::docker::parse_list(&listed.text) {
+                let name = container.name.trim_end_matches(docker::executor::EXECUTOR);
+                ids.extend(::docker::container_id(name).map(str::to_owned));
+            }
+        }
+        Ok(ids)
     }
 
     /// The isolators' gauges, by name.

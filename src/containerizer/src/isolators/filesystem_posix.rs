@@ -117,7 +117,7 @@ pub(super) fn volumes(resources: &[Resource]) -> impl Iterator<Item = (&Resource
         let disk = resource.disk.as_ref()?;
         disk.persistence.as_ref()?;
         let path = disk.volume.as_ref()?.container_path.as_str();
-        let plain = !path.contains('/') && !matches!(path, "" | "." | "..");
+        let plain = resources::unmounted::is_mountable(path);
         if !plain {
             tracing::warn!("Skipping symlink for persistent volume because the container path '{path}' contains slash");
         }

@@ -13,13 +13,14 @@ const MOST_OPEN: usize = 50;
 const LONGEST_TEXT: usize = 600;
 
 /// That an object has one of these findings says something about tasks, roles or settings that ACLs may hide.
-const REVEALING: [&str; 8] = [
+const REVEALING: [&str; 9] = [
     "agents_unused",
     "quota_too_low",
     "launches_failing",
     "maintenance_due",
     "reservations_unusable",
     "volumes_unusable",
+    "volumes_unmounted",
     "subroles_outside_quota",
     "hosts_unmatched",
 ];

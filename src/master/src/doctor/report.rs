@@ -10,7 +10,7 @@ use super::scene::{Scene, counted};
 use super::work::Work;
 use super::{
     Doctor, Survey, contact, countdowns, hosts, limits, machines, masters, overdue, quiet,
-    schedulers, starvation, workload,
+    sandbox_data, schedulers, starvation, workload,
 };
 use crate::views::viewer::Viewer;
 
@@ -211,6 +211,7 @@ impl Doctor {
                     .push("Quota: the leader is still waiting for agents.".to_owned());
             }
             workload::reservations(&mut report, &state, viewer);
+            sandbox_data::check(&mut report, &scene);
             let elected = state.elected_time.unwrap_or_default().as_secs_f64();
             report.history = since.map(|since| {
                 self.history

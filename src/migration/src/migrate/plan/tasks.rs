@@ -3,6 +3,8 @@
 use std::collections::HashMap;
 
 use client::model::{Framework, Task, TaskState};
+use proto::mesos::resource::DiskInfo;
+use resources::unmounted::{REMEDY, Unmounted};
 
 use super::launches::{self, Launch};
 use super::report::{Finding, Report, Severity, TaskName};
@@ -52,11 +54,29 @@ pub fn check<'a>(
             }
         }
     }
+    for machine in machines {
+        check_volumes(machine, report);
+    }
     report.add(Finding::not_checked(UNSEEN));
     if has_acls {
         report.add(Finding::not_checked(
             "Frameworks and tasks that the leader's ACLs may hide from this principal",
         ));
+    }
+}
+
+/// The master shows the volumes that are in use for each agent, but not for each task.
+fn check_volumes<'a>(machine: &'a Machine, report: &mut Report<'a>) {
+    let used = machine
+        .agent()
+        .into_iter()
+        .flat_map(|agent| &agent.used_resources_full);
+
+    for disk in used.filter_map(|resource| resource.get("disk")) {
+        let disk: DiskInfo = proto::json::from_str(disk.to_string().as_bytes()).unwrap_or_default();
+        if let Some(volume) = Unmounted::of(&disk) {
+            report.add_machine(Finding::warning(format!("{volume}. {REMEDY}")), machine);
+        }
     }
 }
 
