@@ -6,7 +6,7 @@ import types
 
 import pytest
 
-from formats import access, cluster as clusters, containers as boxes, pulls, xfs
+from formats import access, cluster as clusters, containers as boxes, leftovers, pulls, xfs
 from formats.machine import HOME, own_network, unpack, why_not
 from harness import http
 from harness.cgroups import disposable
@@ -267,6 +267,25 @@ def test_half_a_download_is_resumed_and_an_unflushed_layer_is_kept_until_a_reboo
     finally:
         machine.kill()
         boxes.remove_groups(pulls.ROOT)
+
+
+@pytest.mark.skipif(bool(boxes.why_not()), reason=str(boxes.why_not()))
+@pytest.mark.parametrize("format", formats_with("leftovers"))
+def test_sandboxes_without_checkpoints_and_an_unfinished_pull_are_collected(opened, format):
+    machine, _ = opened(format, "leftovers")
+    layer = machine.directory / "agent/store/layers" / digest(leftovers.STORED)
+    os.utime(layer, (0, 0))
+    executors = machine.directory.glob("agent/work/slaves/*/frameworks/*/executors/*")
+    ended = [path for path in executors if path.name in ("reused", "ended", "running")]
+    assert len(ended) == 3
+
+    try:
+        machine.master()
+        machine.agent("agent", cgroups_root=leftovers.ROOT, gc_delay="1ms")
+        eventually(lambda: not any(path.exists() for path in [layer, *ended]), 60)
+    finally:
+        machine.kill()
+        boxes.remove_groups(leftovers.ROOT)
 
 
 def returned(machine, about, start_agent):
