@@ -192,6 +192,8 @@ impl Connection {
                 Ok(_) => match self.decode().await? {
                     Next::Read => {}
                     next => {
+                        // The session ends here, even if the flush fails.
+                        self.member = None;
                         self.flush().await?;
                         return Ok(matches!(next, Next::Http));
                     }

@@ -170,3 +170,16 @@ async fn a_registration_in_the_name_of_a_living_peer_breaks_no_link() {
     linked.exchange().await;
     assert!(linked.events.is_empty());
 }
+
+#[tokio::test]
+async fn a_successor_is_recognized_although_the_first_probe_fails() {
+    let mut linked = Linked::new().await;
+    let failing = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let successor = node().await;
+    linked.target.send_replace(failing.local_addr().unwrap());
+    let _connection = linked.register().await;
+
+    drop(soon(failing.accept()).await.unwrap());
+    linked.target.send_replace(successor.listening());
+    assert_eq!(exited(&mut linked.events).await, linked.to);
+}

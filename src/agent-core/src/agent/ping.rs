@@ -14,10 +14,13 @@ pub(super) const DEFAULT_MASTER_PING_TIMEOUT: Duration = Duration::from_secs(75)
 impl Agent {
     pub(super) fn ping(&mut self, from: &Pid, connected: bool) {
         self.abandon_if_disconnected(from, connected);
-        if !self.abandoned.doubts(from) {
+        if self.abandoned.doubts(from) {
+            // If pings are rare, the next could come after the master's deadline to reregister.
+            self.expect_ping_within(self.ping_timeout.min(DEFAULT_MASTER_PING_TIMEOUT));
+        } else {
             self.reregister_if_needed(from, connected);
+            self.restart_ping_timer();
         }
-        self.restart_ping_timer();
         self.send(from, PongSlaveMessage {});
     }
 
@@ -33,8 +36,12 @@ impl Agent {
     }
 
     pub(super) fn restart_ping_timer(&mut self) {
+        self.expect_ping_within(self.ping_timeout);
+    }
+
+    fn expect_ping_within(&mut self, timeout: Duration) {
         self.timers.cancel(self.ping_timer.take());
-        self.ping_timer = Some(self.timers.set(self.now + self.ping_timeout, Timer::PingTimeout));
+        self.ping_timer = Some(self.timers.set(self.now + timeout, Timer::PingTimeout));
     }
 
     pub(super) fn ping_timed_out(&mut self) {

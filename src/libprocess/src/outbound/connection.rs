@@ -166,7 +166,7 @@ impl Connection {
                 return Ok(end);
             }
             if verification.is_none() && !lock(&socket.queue).registrations.is_empty() {
-                verification = Some(Box::pin(dial::probe_once(Arc::clone(node), address, None)));
+                verification = Some(Box::pin(dial::identify(Arc::clone(node), address)));
             }
             self.copies.keep_last(self.link.kept_size());
             if (socket.persistent && self.is_writing()) || self.link.is_identifying() {

@@ -22,6 +22,9 @@ use crate::{descriptors, encode};
 /// The kernel repeats its SYN after a second, so attempts of this length send one every second.
 const ATTEMPT: Duration = Duration::from_secs(2);
 
+/// The time between attempts within [`CONNECT_TIMEOUT`].
+const QUICK_RETRY: Duration = Duration::from_millis(300);
+
 /// Longer than the kernel retransmits on an established connection.
 const REDIAL_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
@@ -112,11 +115,33 @@ pub(super) async fn probe_once(
     address: Address,
     position: Option<Position>,
 ) -> Option<Probed> {
-    let connecting = TcpStream::connect(SocketAddr::from(address));
+    let connecting = connect_promptly(address.into());
     let socket = timeout(CONNECT_TIMEOUT, connecting).await.ok()?.ok()?;
 
     let processes = node.outbound.linked_processes(address);
     exchange_probes(&node, socket, address, position, processes).await
+}
+
+/// Finds out which process has the address. Unlike a resumption, this delays no exit, so a failed
+/// probe is repeated once.
+pub(super) async fn identify(node: Arc<NodeInner>, address: Address) -> Option<Probed> {
+    match probe_once(Arc::clone(&node), address, None).await {
+        None => probe_once(node, address, None).await,
+        probed => probed,
+    }
+}
+
+/// The kernel would repeat a lost SYN only after [`CONNECT_TIMEOUT`].
+async fn connect_promptly(address: SocketAddr) -> io::Result<TcpStream> {
+    let second = async {
+        sleep(QUICK_RETRY).await;
+        TcpStream::connect(address).await
+    };
+    tokio::select! {
+        biased;
+        socket = TcpStream::connect(address) => socket,
+        Ok(socket) = second => Ok(socket),
+    }
 }
 
 async fn exchange_probes(
