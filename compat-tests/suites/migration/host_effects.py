@@ -43,6 +43,7 @@ ALLOWED = {
         ("file /work/isolators/network/cni_records/COMMAND", CHECKPOINT),
     ],
     "An agent ends only containers that were its own": [(r"file /run/containers/\w+/agent", CHECKPOINT)],
+    "Sandboxes are collected without checkpoints": [(r"file .*/executors/\w+/run\.\w+", READABLE)],
 }
 
 
