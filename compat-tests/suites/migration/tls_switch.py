@@ -200,6 +200,49 @@ def test_only_a_certificate_that_the_master_refuses_is_a_problem(daemons, pki, m
 
 
 @ours
+@pytest.mark.parametrize("kind", ["ours", "upstream"])
+def test_a_masters_certificate_may_be_only_for_servers(daemons, pki, monkeypatch, kind):
+    of_agent = pki.issue()
+    let_harness_connect(monkeypatch, of_agent)
+    settings = pki.issue("server", extensions="extendedKeyUsage=serverAuth")
+    settings |= variables(require_cert=1)
+    master = start_master(daemons, kind, settings)
+    start_agent(daemons, "ours", master, of_agent).wait_logged("Registered with master")
+
+    found = preflight(*master_flags(master.port), status=0, **settings)
+    assert "serverAuth and clientAuth" in str(found["warning"])
+    assert "certificate purpose" in problems(*master_flags(free_port()), **settings)
+
+
+@ours
+@pytest.mark.parametrize("defect", [{"common_name": "other"}, {"by": None}], ids=["name", "issuer"])
+def test_without_known_peers_only_a_new_refusal_is_a_problem(daemons, pki, monkeypatch, defect):
+    ordinary = pki.issue() | variables(require_cert=1)
+    let_harness_connect(monkeypatch, ordinary)
+    odd = pki.issue("odd", **defect) | variables(require_cert=1)
+
+    unchanged = start_master(daemons, "ours", odd)
+    assert "this daemon's settings" in str(preflight(unchanged.process.pid, status=0)["warning"])
+
+    changed = start_master(daemons, "ours", ordinary)
+    assert "this daemon's settings" in problems(*master_flags(changed.port), **odd)
+
+
+@ours
+def test_the_openssl_scheme_without_an_address_has_two_remedies(pki):
+    flags = master_flags(free_port())
+    scheme = variables(hostname_validation_scheme="openssl")
+    named = pki.issue()
+    found = problems(*flags, **named | scheme)
+    assert "VERIFY_IPADD=true" in found and "IP address to its certificate" in found
+    assert "SCHEME=legacy" in found
+
+    numbered = pki.issue("numbered", extensions="subjectAltName=IP:127.0.0.1")
+    preflight(*flags, status=0, **numbered | scheme | variables(verify_ipadd=1))
+    preflight(*flags, status=0, **named | variables(hostname_validation_scheme="legacy"))
+
+
+@ours
 def test_tls_can_be_enabled_on_a_running_cluster(start_cluster, pki):
     cluster = start_cluster()
     settings = pki.issue()
@@ -269,6 +312,35 @@ def test_executors_of_the_last_release_survive_the_handshakes(daemons, pki, monk
     found = preflight(agent.process.pid, status=0)
     assert "the running executor" in str(found["ok"])
     assert "--executor_reregistration_timeout=15secs" in str(found["warning"])
+
+    batch.scheduler.kill("task")
+    assert batch.wait(["task"])[0]["source"] == "SOURCE_EXECUTOR"
+
+
+@ours
+@pytest.mark.skipif(not RELEASED, reason="COMPAT_RELEASED: scripts/compat sets it")
+def test_executors_of_the_last_release_need_their_files(daemons, pki, monkeypatch):
+    settings = pki.issue()
+    let_harness_connect(monkeypatch, settings)
+    master = start_master(daemons, "ours", settings)
+
+    # An executor that verifies nothing does not miss its CA file.
+    own = pki.issue("executor") | variables(verify_cert=0, ca_file=pki.directory / "absent")
+    flags = {"executor_environment_variables": json.dumps(own), "http_command_executor": "true"}
+    flags["launcher_dir"] = pathlib.Path(RELEASED).absolute()
+    agent = start_agent(daemons, "ours", master, settings, **flags)
+    batch = Batch(master.address, "released")
+    batch.start("task", "sleep 1000")
+
+    key = pki.directory / "executor.key"
+    saved = key.rename(pki.directory / "saved.key")
+    assert f"would end its tasks: {key} is missing" in problems(agent.process.pid)
+
+    key.write_text("damaged")
+    assert "would end its tasks" in problems(agent.process.pid)
+
+    saved.replace(key)
+    preflight(agent.process.pid, status=0)
 
     batch.scheduler.kill("task")
     assert batch.wait(["task"])[0]["source"] == "SOURCE_EXECUTOR"

@@ -14,6 +14,7 @@ const WEAK_REASONS: [&str; 3] = ["ee key too small", "ca key too small", "ca md 
 
 // OpenSSL's `X509_V_ERR_*` codes, which the `openssl` crate does not name.
 const UNKNOWN_ISSUER: [i32; 5] = [2, 18, 19, 20, 21];
+const INVALID_PURPOSE: i32 = 26;
 const OTHER_NAME_OR_ADDRESS: [i32; 2] = [62, 64];
 const WEAK_KEY_OR_DIGEST: [i32; 3] = [66, 67, 68];
 
@@ -28,6 +29,10 @@ pub enum RefusalKind {
     OtherName,
     /// The peer has no reverse DNS entry, and the certificate is not for its address.
     NoReverseDns,
+    /// The client knows only the server's address, and its settings do not let it verify that.
+    NothingToVerify,
+    /// The certificate is only for servers and a client has presented it, or the reverse.
+    OtherPurpose,
     /// The chain has another defect, such as an expired certificate.
     InvalidChain,
     /// Anything else, such as no shared cipher or an alert from the peer.
@@ -56,6 +61,7 @@ impl From<X509VerifyResult> for Refusal {
             code if UNKNOWN_ISSUER.contains(&code) => RefusalKind::UnknownIssuer,
             code if OTHER_NAME_OR_ADDRESS.contains(&code) => RefusalKind::OtherName,
             code if WEAK_KEY_OR_DIGEST.contains(&code) => RefusalKind::Weak,
+            INVALID_PURPOSE => RefusalKind::OtherPurpose,
             _ => RefusalKind::InvalidChain,
         };
 

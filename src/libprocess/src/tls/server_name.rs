@@ -40,8 +40,11 @@ impl<'a> ServerName<'a> {
             }
             (Self::None, Some(ip)) => ssl.param_mut().set_ip(ip)?,
             (Self::None, None) => {
-                let text = "No DNS name given and IP address verification is disabled";
-                return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
+                let refusal = Refusal {
+                    kind: RefusalKind::NothingToVerify,
+                    reason: "No DNS name given and IP address verification is disabled".to_owned(),
+                };
+                return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
             }
         }
         Ok(())

@@ -9,12 +9,12 @@ mod diagnosis;
 mod executors;
 mod rollback;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
 use daemon::forks::Daemon;
 use libprocess::Config;
-use libprocess::tls::trial::{Target, Trial};
+use libprocess::tls::trial::{Target, Trial, TrialError};
 use libprocess::tls::{RefusalKind, Tls, TlsConfig};
 use stout::Release;
 use tokio::task::JoinSet;
@@ -92,10 +92,18 @@ impl Check {
         }
         let successes = self.try_all(trials, report).await;
 
-        if self.try_own_settings(successes > 0, report).await {
-            self.try_predecessor(report).await;
-            self.try_old_versions(report).await;
+        let own = diagnose(self.as_client(self.own_server())).await;
+        if !self.judge_own_settings(&own, successes > 0, report).await {
+            return;
         }
+
+        // The running daemon would only refuse the same certificate again.
+        let is_refused_as_client = self.config.require_client_cert
+            && matches!(own, Outcome::Fails(failure) if is_about_chain(failure.kind));
+        if !is_refused_as_client {
+            self.try_predecessor(report).await;
+        }
+        self.try_old_versions(report).await;
     }
 
     fn as_client(&self, server: Target) -> Trial {
@@ -151,10 +159,15 @@ impl Check {
         }
     }
 
-    /// Tries this build as the server. Returns whether further trials can add anything.
-    async fn try_own_settings(&self, has_working_peer: bool, report: &mut Report) -> bool {
+    /// Reports on this build as the server. Returns whether further trials can add anything.
+    async fn judge_own_settings(
+        &self,
+        outcome: &Outcome,
+        has_working_peer: bool,
+        report: &mut Report,
+    ) -> bool {
         let peer = "a client that has this daemon's settings";
-        let failure = match diagnose(self.as_client(self.own_server())).await {
+        let failure = match outcome {
             Outcome::Fails(failure) => failure,
             Outcome::Works => {
                 report.fine(format!("a TLS handshake with {peer} succeeds"));
@@ -169,16 +182,38 @@ impl Check {
         // Peers may trust other CAs, resolve other names, or verify nothing. The switch changes
         // none of that, except for peers of this build that relied on a missing reverse entry.
         let depends_on_peer = match failure.kind {
-            RefusalKind::UnknownIssuer | RefusalKind::OtherName => true,
+            RefusalKind::UnknownIssuer | RefusalKind::OtherName | RefusalKind::OtherPurpose => true,
             RefusalKind::NoReverseDns => self.replaces_apache().await,
             _ => false,
         };
-        if has_working_peer && depends_on_peer {
+        if depends_on_peer && (has_working_peer || self.fails_already(failure).await) {
             report.warn(failure.describe(peer));
             return true;
         }
 
-        self.tell(peer, &failure, report);
+        self.tell(peer, failure, report);
+        false
+    }
+
+    /// Whether the same client fails with the running daemon for the same cause. Another cause
+    /// suggests that this restart brings a bad certificate.
+    async fn fails_already(&self, failure: &Failure) -> bool {
+        // Names depend on the address, and behind NAT only the local one may answer.
+        let advertised = SocketAddr::new(self.ip, self.predecessor.port());
+        for address in BTreeSet::from([self.predecessor, advertised]) {
+            let trial = self.as_client(Target::Http(address));
+            let Err(TrialError::Refused(refusal)) = trial.run().await else {
+                continue;
+            };
+
+            // Only the server learns that a client's certificate has another purpose.
+            let is_refused_by_server = failure.kind == RefusalKind::OtherPurpose
+                && refusal.kind == RefusalKind::Other
+                && !trial.server_accepts_plain_text().await;
+            if is_refused_by_server || refusal.reason == failure.reason {
+                return true;
+            }
+        }
         false
     }
 
@@ -238,6 +273,11 @@ impl Check {
         let server = Target::Listener(self.predecessor);
         !matches!(diagnose(Trial { client, server }).await, Outcome::Fails(_))
     }
+}
+
+/// Whether a server finds this defect during the handshake. It checks names afterwards.
+fn is_about_chain(kind: RefusalKind) -> bool {
+    matches!(kind, RefusalKind::UnknownIssuer | RefusalKind::OtherPurpose)
 }
 
 /// For each enabled version before TLS 1.2, its variable and a client that has only that version.

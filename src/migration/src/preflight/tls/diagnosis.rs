@@ -9,6 +9,11 @@ const LOWER_LEVEL: &str = "A certificate or the TLS version is below OpenSSL's s
 const VERIFY_ADDRESS: &str = "Set LIBPROCESS_SSL_VERIFY_IPADD=true for the side that verifies";
 const ADD_REVERSE_ENTRY: &str = "Map that address to the certificate's name in reverse DNS or \
     /etc/hosts, or issue a certificate whose common name is the address";
+const ISSUE_FOR_ADDRESS: &str = "Set LIBPROCESS_SSL_VERIFY_IPADD=true for the client and add the \
+    server's IP address to its certificate, or set \
+    LIBPROCESS_SSL_HOSTNAME_VALIDATION_SCHEME=legacy";
+const ISSUE_FOR_BOTH_SIDES: &str =
+    "Issue a certificate whose extended key usage has serverAuth and clientAuth";
 const ISSUE_FOR_NAME: &str = "Issue a certificate with that machine's name and address";
 const TRUST_ISSUER: &str = "Add the certificate's CAs to LIBPROCESS_SSL_CA_FILE";
 const ISSUE_AGAIN: &str = "Issue the certificate or CA again without that defect";
@@ -72,8 +77,10 @@ pub async fn diagnose(trial: Trial) -> Outcome {
         RefusalKind::Weak => LOWER_LEVEL,
         RefusalKind::UnknownIssuer => TRUST_ISSUER,
         RefusalKind::InvalidChain => ISSUE_AGAIN,
+        RefusalKind::OtherPurpose => ISSUE_FOR_BOTH_SIDES,
         _ if works_with(&trial, verifying_addresses).await => VERIFY_ADDRESS,
         RefusalKind::NoReverseDns => ADD_REVERSE_ENTRY,
+        RefusalKind::NothingToVerify => ISSUE_FOR_ADDRESS,
         RefusalKind::OtherName => ISSUE_FOR_NAME,
         RefusalKind::Other => MATCH_SETTINGS,
     };

@@ -1,6 +1,8 @@
 //! TLS between an agent and its executors, which have their own settings.
 
 use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -89,7 +91,7 @@ impl Check {
 
                 if let Some((run, process)) = run.zip(processes.get(&key)) {
                     let name = format!("the running executor '{}' of {}", key.1, key.0);
-                    trials.extend(self.reconnection(&escaped(&name), process.pid, run, report));
+                    trials.extend(self.reconnection(&escaped(&name), process, run, report));
                 }
             }
         }
@@ -107,10 +109,11 @@ impl Check {
     fn reconnection(
         &self,
         name: &str,
-        pid: u32,
+        executor: &executors::Executor,
         run: &RecoveredRun,
-        report: &Report,
+        report: &mut Report,
     ) -> Vec<PeerTrial> {
+        let pid = executor.pid;
         let process = Settings::of_process(pid).ok();
         let variables = process.map(|found| found.environment).unwrap_or_default();
         if run.http && variables.contains_key("MESOS_DOMAIN_SOCKET") {
@@ -121,6 +124,17 @@ impl Check {
         let agent = agent_pid.and_then(|pid| address_in(pid));
         let config = tls_settings(variables);
         if config.is_none() && self.config.support_downgrade {
+            return Vec::new();
+        }
+
+        if executor.starts_relays
+            && let Some(defect) = config.clone().and_then(|config| file_defect(pid, config))
+        {
+            report.problem(format!(
+                "{name} reads its TLS files to reconnect, so a restart would end its tasks: {}. \
+                 Restore the files, or drain the agent first",
+                escaped(&defect)
+            ));
             return Vec::new();
         }
 
@@ -174,6 +188,42 @@ fn tls_settings(variables: BTreeMap<String, String>) -> Option<TlsConfig> {
     Some(Config::from_vars(variables).ok()?.tls).filter(|config| config.enabled)
 }
 
+/// Why a new relay of that process could not load its files. `None` also if this user cannot tell.
+fn file_defect(pid: u32, mut config: TlsConfig) -> Option<String> {
+    // A relay starts without the directory, and reads the CA file only if it verifies.
+    config.ca_dir = None;
+    if !config.verify_server_cert && !config.require_client_cert {
+        config.ca_file = None;
+    }
+
+    let paths = [&config.cert_file, &config.key_file, &config.ca_file];
+    let mut are_readable = true;
+    for path in paths.into_iter().flatten() {
+        let resolved = as_seen_by(pid, path);
+        match fs::metadata(&resolved) {
+            Ok(found) if found.is_file() && File::open(&resolved).is_ok() => {}
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                return Some(format!("{path} is missing"));
+            }
+            _ => are_readable = false,
+        }
+    }
+    if !are_readable {
+        return None;
+    }
+
+    let config = with_files_of(pid, config.at_lowest_security_level())?;
+    Tls::new(&config).err().map(|error| error.to_string())
+}
+
+fn as_seen_by(pid: u32, path: &str) -> String {
+    if path.starts_with('/') {
+        format!("/proc/{pid}/root{path}")
+    } else {
+        format!("/proc/{pid}/cwd/{path}")
+    }
+}
+
 /// Resolves the paths as that process does. `None` if a file is missing, or could block a read.
 fn with_files_of(pid: u32, mut config: TlsConfig) -> Option<TlsConfig> {
     let paths = [
@@ -184,12 +234,7 @@ fn with_files_of(pid: u32, mut config: TlsConfig) -> Option<TlsConfig> {
     ];
 
     for path in paths.into_iter().flatten() {
-        let base = if path.starts_with('/') {
-            "root"
-        } else {
-            "cwd/"
-        };
-        *path = format!("/proc/{pid}/{base}{path}");
+        *path = as_seen_by(pid, path);
 
         if !Path::new(path).is_file() && !Path::new(path).is_dir() {
             return None;
