@@ -23,6 +23,7 @@ from suites.migration.support.tls_settings import (
 )
 
 pytestmark = [
+    pytest.mark.open_cluster("the cases have certificates of their own"),
     pytest.mark.needs("mesos-agent", "mesos-master", "mesos-preflight"),
     pytest.mark.skipif(not shutil.which("openssl"), reason="the program openssl is not installed"),
 ]
