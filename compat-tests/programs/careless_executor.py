@@ -7,21 +7,16 @@ import base64
 import contextlib
 import http.client
 import json
-import os
 import subprocess
 import sys
 import time
 import uuid
 
-HEADERS = {"Content-Type": "application/json", "Accept": "application/json"}
-IDS = {
-    "framework_id": {"value": os.environ["MESOS_FRAMEWORK_ID"]},
-    "executor_id": {"value": os.environ["MESOS_EXECUTOR_ID"]},
-}
+from v1_executor import HEADERS, IDS, connect
 
 
 def call(**fields: object) -> http.client.HTTPResponse:
-    connection = http.client.HTTPConnection(os.environ["MESOS_AGENT_ENDPOINT"])
+    connection = connect()
     connection.request("POST", "/api/v1/executor", json.dumps(IDS | fields), HEADERS)
     return connection.getresponse()
 

@@ -21,7 +21,7 @@ if "MESOS_EXECUTOR_AUTHENTICATION_TOKEN" in os.environ:
 unacknowledged = {}
 
 
-def connect(timeout=None):
+def connect(timeout: "float | None" = None) -> http.client.HTTPConnection:
     if os.environ.get("LIBPROCESS_SSL_ENABLED") not in ("1", "true"):
         return http.client.HTTPConnection(HOST, int(PORT), timeout=timeout)
 
@@ -95,4 +95,5 @@ def main():
             return
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -14,6 +14,7 @@ from harness.long import long
 from suites.images.support.recorded_tasks import CAPTURE, CASES, Replay, image_flags, with_user
 
 pytestmark = [
+    pytest.mark.open_cluster("the capture has no TLS variables and no token"),
     pytest.mark.ours_only("the capture stands for Apache Mesos"),
     pytest.mark.needs("mesos-agent", "mesos-executor", "mesos-default-executor"),
 ]
