@@ -32,7 +32,7 @@ def is_active() -> bool:
 
 def install(directory: pathlib.Path) -> None:
     print(f"Installing the tests' packages for Python {VERSION}", file=sys.stderr, flush=True)
-    if subprocess.call([sys.executable, "-m", "venv", directory]):
+    if subprocess.call([sys.executable, "-m", "venv", "--clear", directory]):
         sys.exit("Python cannot create a virtual environment. On Debian, install python3-venv.")
 
     pip = [str(directory / "bin/python"), "-m", "pip", "--disable-pip-version-check", "--quiet"]
@@ -44,9 +44,9 @@ def set_up() -> pathlib.Path:
     """Returns this interpreter's environment, and creates it if necessary."""
     interpreter = hashlib.sha256(os.fsencode(os.path.realpath(sys.executable))).hexdigest()[:8]
     directory = CACHE / f"{DEFAULT.name}-{VERSION}-{interpreter}"
-    directory.mkdir(parents=True, exist_ok=True)
+    CACHE.mkdir(exist_ok=True)
 
-    with open(directory / "lock", "w") as lock:
+    with open(CACHE / "compat-venv.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         stamp = directory / "packages"
         if not stamp.exists() or stamp.read_text().split() != packages():

@@ -82,11 +82,11 @@ basic_test_packages() {
   need ss iproute2
   want unzip unzip
   want java default-jre-headless
-  want /usr/share/java/zookeeper.jar zookeeper
+  want "${COMPAT_ZOOKEEPER:-/usr/share/java/zookeeper.jar}" zookeeper
 
   if python3 -B compat-tests/oracle/install.py --possible 2>/dev/null; then
     want readelf binutils
-    want '/usr/lib*/*/sasl2/libcrammd5.so*' libsasl2-modules
+    has '/usr/lib*/sasl2/libcrammd5.so*' || want '/usr/lib/*/sasl2/libcrammd5.so*' libsasl2-modules
     has_library libsvn_delta-1.so.1 || optional+=(libsvn1)
     has_library libapr-1.so.0 || optional+=(libapr1)
     has_library libsasl2.so.2 || optional+=(libsasl2-2)
@@ -98,10 +98,17 @@ can_install() {
 }
 
 install_command() { # Debian packages...
-  if has apt-get; then
+  if has apt-get && [[ $* =~ docker|prometheus|postgresql ]]; then
+    # Plain apt-get would start their services.
+    echo "  sudo compat-tests/install-packages $*"
+  elif has apt-get; then
     echo "  sudo apt-get update && sudo apt-get install --no-install-recommends $*"
   elif has dnf && [ ${#essential[@]} -gt 0 ]; then
-    echo "  sudo dnf install gcc pkgconf openssl openssl-devel python3 curl procps iproute"
+    echo "  sudo dnf install gcc pkgconf-pkg-config openssl{,-devel} python3 curl procps-ng iproute"
+  elif has zypper && [ ${#essential[@]} -gt 0 ]; then
+    echo "  sudo zypper install gcc pkg-config openssl{,-devel} python3 curl procps iproute2"
+  elif has pacman && [ ${#essential[@]} -gt 0 ]; then
+    echo "  sudo pacman -S --needed gcc pkgconf openssl python curl procps-ng iproute2"
   else
     echo "  (your system's equivalents of Debian's $*)"
   fi

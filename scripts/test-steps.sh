@@ -26,15 +26,15 @@ step() { # name, command...
 begin() { # name, command...: in the background, until `end name`
   local name=$1
   shift
+  : >"$logs/$name.log"
   "$@" >"$logs/$name.log" 2>&1 &
   declare -g "pid_$name=$!"
 }
 
-end() { # name
-  local pid=pid_$1 status=0
-  wait "${!pid}" || status=$?
-  cat "$logs/$1.log"
-  return $status
+end() { # name: shows its output so far, and the rest as it comes
+  local pid=pid_$1
+  tail --pid="${!pid}" --follow --lines=+1 "$logs/$1.log"
+  wait "${!pid}"
 }
 
 # Ctrl-C does not reach the steps in the background.
@@ -49,6 +49,8 @@ end_tree() { # process
   kill "$1" 2>/dev/null
 }
 trap 'for job in $(jobs -pr); do end_tree $job; done' EXIT
+# Otherwise the next step would start after one that handles the signal.
+trap 'exit 130' INT
 
 # Without Apache Mesos 1.11.0, ours is tested alone, and the summary says so.
 has_oracle() {
@@ -75,7 +77,7 @@ check_machine() { # arguments of scripts/install-test-dependencies...
 # Installs the tier's clients and Apache Mesos 1.11.0, which only CI requires.
 set_up() { # tier
   local target=ours
-  [ -z "${CI:-}" ] || target=upstream
+  [ -z "${CI:-}" ] || [ "$(uname -m)" != x86_64 ] || target=upstream
   compat-tests/run --set-up --tier="$1" --target=$target
 }
 

@@ -1,6 +1,7 @@
 """A real ZooKeeper server (Debian's packages, or another release from Maven Central, run by hand), and masters that elect their leader
 in it."""
 import contextlib
+import os
 import pathlib
 import shutil
 import socket
@@ -17,7 +18,7 @@ from .jvm_packages import maven
 from .ports import free_port
 from .waiting import eventually
 
-JAR = pathlib.Path("/usr/share/java/zookeeper.jar")
+JAR = pathlib.Path(os.environ.get("COMPAT_ZOOKEEPER", "/usr/share/java/zookeeper.jar"))
 #: Outlasts the stalls of a busy machine. `delete_nodes` saves the wait for its end.
 SESSION = "10secs"
 
@@ -34,7 +35,7 @@ def missing():
 def class_path(release=None):
     """Where a release is (None: Debian's); from Maven Central the first time."""
     if release is None:
-        return JAR
+        return JAR / "*" if JAR.is_dir() else JAR
     jars = maven(f"org.apache.zookeeper:zookeeper:{release}", "io.dropwizard.metrics:metrics-core:4.1.12.1", "org.xerial.snappy:snappy-java:1.1.10.5")
     return f"{jars}/*"
 

@@ -40,7 +40,7 @@ def install(package: str, system: str, root: pathlib.Path) -> None:
 def blob(file: pathlib.Path, kind: str) -> dict[str, object]:
     """Names a file by its digest; its descriptor."""
     with open(file, "rb") as content:
-        digest = hashlib.file_digest(content, "sha256").hexdigest()
+        digest = hashlib.sha256(content.read()).hexdigest()
     return {"mediaType": f"{TYPE}.{kind}", "digest": f"sha256:{digest}", "size": file.rename(file.with_name(digest)).stat().st_size}
 
 
@@ -55,7 +55,7 @@ def lay_out(root: pathlib.Path, architecture: str, layout: pathlib.Path) -> None
     run("tar", "--numeric-owner", "--exclude=./dev/*", "-C", root, "-cf", new, ".")
     layer = blob(new, "layer.v1.tar")
     settings = {
-        "created": datetime.datetime.now(datetime.UTC).isoformat(),
+        "created": datetime.datetime.now(datetime.timezone.utc).isoformat(),
         "architecture": architecture,
         "os": "linux",
         "config": {"Env": [f"PATH={PATH}"], "Cmd": ["mesos", "--help"]},

@@ -5,7 +5,7 @@ import collections
 import itertools
 import math
 import time
-from typing import Any, Self
+from typing import Any
 
 from harness import messages
 from harness.load import payloads
@@ -35,7 +35,7 @@ class Team(Endpoint):
         self.subscribed, self.suppressed = False, suppresses and not endless
         self.offered = self.rescinded = 0
 
-    async def subscribe(self) -> Self:
+    async def subscribe(self) -> "Team":
         await self.connect()
         info = payloads.framework(self.role, self.role)
         self.call("SUBSCRIBE", subscribe=dict(framework_info=info, force=True, suppressed_roles=[self.role] * self.suppressed))
