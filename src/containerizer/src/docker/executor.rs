@@ -175,6 +175,11 @@ fn start_client(start: &Start) -> Result<cli::Running, String> {
 
 /// Starts a container for an executor, of the framework or `mesos-docker-executor`, and gives the first process in it.
 pub async fn start_container(start: &Arc<Start>) -> Result<Handle, String> {
+    // An executor that the agent refuses may exit before its launch is complete.
+    run_container(start).await.map_err(|error| start.logging.with_note(error))
+}
+
+async fn run_container(start: &Arc<Start>) -> Result<Handle, String> {
     let Target { facts, settings, .. } = &start.target;
     let (name, for_client) = (executor_name(settings, facts), Arc::clone(start));
     let mut run = blocking::run(start.agent.logger.dependency(), move || start_client(&for_client)).await??;

@@ -63,6 +63,14 @@ impl Logging {
         let _ = self.note.set(text);
     }
 
+    /// Adds the note to the error of a launch.
+    pub(crate) fn with_note(&self, error: String) -> String {
+        match self.note.get() {
+            Some(note) => format!("{error}: {note}"),
+            None => error,
+        }
+    }
+
     /// Adds a failed logger and the note to the message.
     pub(crate) fn explain(&self, mut termination: ContainerTermination) -> ContainerTermination {
         for failure in self.failure.get().into_iter().chain(self.note.get()) {
