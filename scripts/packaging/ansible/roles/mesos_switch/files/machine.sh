@@ -109,7 +109,7 @@ is_finished() {
 # The release to roll back to. Forks that call themselves 1.12 have the rules of 1.11.
 release() {
   case $version in
-    *+rustv0.[345].*) echo "${version#*+rustv}" | cut -d . -f 1,2 ;;
+    *+rustv0.[3-6].*) echo "${version#*+rustv}" | cut -d . -f 1,2 ;;
     *+rust2*) echo 0.2 ;;
     *)
       minor=${version#*1.} minor=${minor%%[!0-9]*}
@@ -118,7 +118,9 @@ release() {
 }
 
 # Our agents up to 0.5 hide the volumes of running tasks, unless the mounts exist that mesos-preflight demands.
-hides_mounts() { release | grep -q '^0'; }
+hides_mounts() { release | grep -qx '0[.][1-5]'; }
+
+is_before_1_11() { release | grep -Eqx '1[.]([0-9]|10)'; }
 
 # The program is kept, because rolling back one daemon removes or replaces it before the machine's other daemon is checked.
 fetch_preflight() {
@@ -205,7 +207,7 @@ case $1 in
     check_agent_beside_master
     if ! is_installed; then
       # This build cannot launch tasks with the helpers of a release before 1.11.
-      if [ "$DIRECTION" = rollback ] && [ "$(release)" != 1.11 ] && ! hides_mounts; then systemctl stop -- "$SERVICE"; fi
+      if [ "$DIRECTION" = rollback ] && is_before_1_11; then systemctl stop -- "$SERVICE"; fi
       install_package </dev/null
       is_installed || fail "The package manager has not installed $name $version"
     fi
