@@ -143,6 +143,11 @@ def test_20_restarts_lose_none_of_40_tasks_with_3_at_their_cpu_limit(cgroups_roo
     site.start(launcher="linux", isolation="cgroups/cpu", cgroups_enable_cfs="true",
                cgroups_root=cgroups_root, resources="cpus:16;mem:8192", http_command_executor=http)
 
+    # Otherwise all tasks together weigh as much as one process of another test, and on a loaded
+    # machine they would get far less than their limits.
+    weight, most = ("cpu.shares", "102400") if not cgroups.why_not_v1() else ("cpu.weight", "10000")
+    (cgroups.hierarchy("cpu") / cgroups_root / weight).write_text(most)
+
     idle = [f"idle{number}" for number in range(37)]
     busy = [f"busy{number}" for number in range(3)]
     site.run(idle)
