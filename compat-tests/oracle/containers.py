@@ -20,6 +20,21 @@ def as_in_the_daemon(libmesos):
     election.make_writable(address)
     ctypes.memmove(address, NOT_LOCAL, len(NOT_LOCAL))
 
+    if "ORACLE_SYSTEMD" in os.environ:
+        enable_systemd_support(libmesos)
+
+
+def enable_systemd_support(libmesos):
+    """Calls systemd::initialize with default flags, which only the daemon's main function does."""
+    flags = (ctypes.c_uint64 * 128)()
+    result = (ctypes.c_int * 32)()
+    libmesos._ZN7systemd5FlagsC1Ev(flags)
+    libmesos._ZN7systemd10initializeERKNS_5FlagsE(result, flags)
+
+    # The first word of a Try is 0 if it has a value.
+    if result[0] != 0:
+        raise OSError("Apache Mesos could not initialize its systemd support")
+
 
 def as_on_older_kernels():
     """1.11.0 has no `linux/capabilities` where the kernel has more capabilities than it knows: since Linux 5.8. It then gets a view of

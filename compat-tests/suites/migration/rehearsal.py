@@ -12,8 +12,9 @@ import pytest
 from formats.machine import GATEWAY, own_network
 from harness import cgroups, cni, dockerd, machines, zookeeper
 from harness.cluster import BIN_DIR, ORACLE, REPOSITORY, OurMaster, oracle_environment
+from harness.cluster import with_openssl
 from harness.long import long, long_with
-from suites.migration.support import agent_hosts, postgres, rehearsal_files, switches
+from suites.migration.support import agent_hosts, postgres, rehearsal_files, secured_fleet, switches
 from suites.migration.support.agent_hosts import LAYOUTS
 from suites.migration.support.databases import Databases
 from harness.fleet import ANSIBLE, HELPERS
@@ -49,6 +50,16 @@ def packages(files):
     return files
 
 
+@pytest.fixture(scope="module")
+def package_0_5_0(packages):
+    rehearsal_files.add_release(packages, "0.5.0")
+
+
+@pytest.fixture(scope="module")
+def package_0_6_0(packages):
+    rehearsal_files.add_release(packages, "0.6.0")
+
+
 @pytest.fixture
 def boot(files):
     """boot(name, *trees, systemd) returns a machine that can run Apache Mesos."""
@@ -69,17 +80,22 @@ def boot(files):
 
 
 @pytest.fixture
-def fleet(packages, boot, daemons, tmp_path):
+def fleet(packages, boot, daemons, tmp_path, monkeypatch):
     """fleet(layouts, master) returns a cluster with an agent for each layout, and its databases. The master may share an agent's machine."""
     if reason := zookeeper.missing():
         pytest.skip(reason)
 
-    def make(layouts, master="master1"):
+    def make(layouts, master="master1", secured=False):
+        trees = [pathlib.Path(with_openssl()["LD_LIBRARY_PATH"])] if secured else []
         daemons(zookeeper.ZooKeeper(port=2181, more="clientPortAddress=0.0.0.0\n")).start()
-        agents = {boot(f"agent{number}", systemd=True): LAYOUTS[name] for number, name in enumerate(layouts, 1)}
+        agents = {boot(f"agent{number}", *trees, systemd=True): LAYOUTS[name]
+                  for number, name in enumerate(layouts, 1)}
         flags = {machine: agent_hosts.prepare(machine, layout, packages, INSTALLED_HELPERS) for machine, layout in agents.items()}
-        leader = {machine.name: machine for machine in agents}.get(master) or boot(master, systemd=True)
+        leader = {machine.name: machine for machine in agents}.get(master)
+        leader = leader or boot(master, *trees, systemd=True)
         cluster = switches.ByPlaybook(tmp_path, packages, f"zk://{GATEWAY}:2181/mesos", leader, flags)
+        if secured:
+            secured_fleet.secure(cluster, GATEWAY, monkeypatch)
         return cluster, Databases(cluster.fleet.leader, agents)
 
     return make
@@ -91,13 +107,11 @@ def start_master(daemons):
     return master.start().address
 
 
-def from_apache(cluster, databases, with_systemd_support=()):
+def from_apache(cluster, databases):
     """Each build also inherits databases that the other has started."""
     with contextlib.closing(databases):
         cluster.start("theirs")
         databases.add()
-        for machine in with_systemd_support:
-            agent_hosts.imitate_systemd_support(machine)
         cluster.migrate("ours")
         databases.check("after the migration")
         databases.add()
@@ -147,19 +161,64 @@ def test_one_agent_is_migrated_and_rolled_back_by_hand(boot, daemons, files, lay
 
 @long
 def test_the_rehearsal_fails_with_0_5_0_in_our_place(boot, daemons, files):
+    programs = rehearsal_files.programs_of("0.5.0")
     with pytest.raises(AssertionError, match="databases failed after the migration.*-command0-.*-pod2-"):
-        one_agent_by_hand(boot, daemons, files, LAYOUTS["root-disk"], rehearsal_files.programs_of_0_5_0())
+        one_agent_by_hand(boot, daemons, files, LAYOUTS["root-disk"], programs)
 
 
 @needs_ansible
 @long
 def test_the_playbook_migrates_from_apache_and_rolls_back(fleet):
-    cluster, databases = fleet(LAYOUTS)
-    from_apache(cluster, databases, with_systemd_support=list(cluster.agents)[::2])
+    from_apache(*fleet(LAYOUTS))
 
 
 @needs_ansible
 @long
+def test_a_secured_cluster_migrates_from_apache_and_rolls_back(fleet):
+    from_apache(*fleet(["root-disk"], secured=True))
+
+
+@needs_ansible
+@long
+def test_a_secured_cluster_upgrades_0_6_0_and_returns_to_it_and_to_apache(package_0_6_0, fleet):
+    cluster, databases = fleet(["root-disk"], secured=True)
+    with contextlib.closing(databases):
+        cluster.start("0.6.0")
+        databases.add()
+        cluster.migrate("ours")
+        databases.check("after the upgrade")
+
+        databases.add()
+        cluster.roll_back("0.6.0")
+        databases.check("after the rollback to 0.6.0")
+
+        # The executors of 0.6.0 still run, and need the relay that our package leaves.
+        cluster.migrate("ours")
+        cluster.roll_back("theirs")
+        databases.check("after the rollback to Apache Mesos")
+
+        cluster.migrate("ours")
+        databases.check("after the last migration")
+        databases.restart_and_count()
+
+
+@needs_ansible
+@long
+def test_the_secured_rehearsal_fails_with_0_6_0_in_our_place(package_0_6_0, fleet):
+    cluster, databases = fleet(["root-disk"], secured=True)
+    with contextlib.closing(databases):
+        cluster.start("theirs")
+        cluster.migrate("0.6.0")
+        databases.add()
+
+        cluster.play("rollback", "theirs", status=ANSIBLE_FAILED)
+        with pytest.raises(AssertionError, match="databases failed after the rollback"):
+            databases.check("after the rollback")
+
+
+@needs_ansible
+@long
+@pytest.mark.usefixtures("package_0_5_0")
 def test_the_playbook_upgrades_0_5_0_and_returns_to_it(fleet):
     # 0.5.0 hides a disk below its work directory from the start, which needs a repair.
     from_0_5_0(*fleet([name for name in LAYOUTS if name != "disk-below"]))
@@ -167,6 +226,7 @@ def test_the_playbook_upgrades_0_5_0_and_returns_to_it(fleet):
 
 @needs_ansible
 @long
+@pytest.mark.usefixtures("package_0_5_0")
 def test_the_playbook_installs_0_5_0_only_after_the_mounts_that_preflight_demands(fleet):
     cluster, databases = fleet(["root-disk", "link", "disk-below"], master="agent1")
     with contextlib.closing(databases):
@@ -188,12 +248,14 @@ def test_the_playbook_installs_0_5_0_only_after_the_mounts_that_preflight_demand
 
 
 @long
+@pytest.mark.usefixtures("package_0_5_0")
 def test_one_packaged_agent_upgrades_0_5_0_and_returns_to_it(packages, boot, daemons):
     one_agent_by_package(boot("agent1", systemd=True), daemons, packages)
 
 
 @cgroups.disposable
 @cgroups.v2_only
+@pytest.mark.usefixtures("package_0_5_0")
 def test_the_guest_upgrades_0_5_0_and_returns_to_it_under_apparmor(packages, daemons):
     machine = machines.guest("agent1")
     assert machine.run("cat /sys/module/apparmor/parameters/enabled") == "Y\n", "scripts/parts/rehearsal-guest enables AppArmor"

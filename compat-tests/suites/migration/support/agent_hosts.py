@@ -22,6 +22,7 @@ WORK_DIR = f"{LOCAL}/agents/0/work"
 RUNTIME_DIR = f"{LOCAL}/agents/0/run"
 CONTAINER_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{64}")
 READ_LOG = "{ cat /var/log/agent.log || journalctl -q -o cat; } 2>/dev/null"
+UNIFIED = pathlib.Path("/sys/fs/cgroup/cgroup.controllers").exists()
 DISK = 'disk() { mkdir -p "$1"; mount -t tmpfs -o "mode=755$2" disk "$1"; }\n'
 
 
@@ -94,19 +95,11 @@ def prepare(machine: Machine, layout: Layout, files: pathlib.Path, helpers: path
     }
 
 
-def imitate_systemd_support(machine: Machine) -> None:
-    """Moves containers to the cgroups that Apache's daemon gives them in systemd's hierarchy. PyPI's agent leaves them in its unit."""
-    machine.write({"/run/systemd/system/mesos_executors.slice": "[Unit]\nDescription=Executors"})
-    machine.run("""systemctl daemon-reload; systemctl start mesos_executors.slice
-        cd /sys/fs/cgroup/freezer
-        for group in $(find mesos -type d); do
-          mkdir -p ../systemd/$group
-          for pid in $(<$group/cgroup.procs); do echo $pid >../systemd/$group/cgroup.procs || [ ! -e /proc/$pid ]; done
-        done
-        cd ../systemd
-        for pid in $(<system.slice/mesos-slave.service/cgroup.procs); do
-          if [[ $(readlink /proc/$pid/exe) == *docker* ]]; then echo $pid >mesos_executors.slice/cgroup.procs || [ ! -e /proc/$pid ]; fi
-        done""")
+def task_cgroups(machine: Machine) -> set[str]:
+    """The CPU and memory cgroups of the databases."""
+    script = "for one in $(grep -lsx postgres /proc/*/comm); do cat ${one%/*}/cgroup || true; done"
+    text = machine.run(script)
+    return set(re.findall("0::(.*)" if UNIFIED else r":((?:cpu|cpu,cpuacct|memory):.*)", text))
 
 
 def traces(machine: Machine) -> dict[str, list[str]]:

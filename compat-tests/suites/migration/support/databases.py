@@ -5,7 +5,7 @@ import dataclasses
 import functools
 from collections.abc import Callable
 
-from harness import cni, messages
+from harness import cni, identity, messages
 from harness.batch import Json
 from harness.v1_scheduler import V1Scheduler
 from harness.waiting import NotReady, eventually
@@ -42,6 +42,8 @@ class Database:
 
     def volume(self) -> Json:
         disk = self.layout.disk(self.slot) | {"persistence": {"id": f"db{self.slot}"}, "volume": {"container_path": "data", "mode": "RW"}}
+        if principal := identity.framework_info(name="").get("principal"):
+            disk["persistence"]["principal"] = principal
         return messages.scalar("disk", VOLUME_MB, role=ROLE, disk=disk)
 
     def fits(self, offer: Json) -> bool:
@@ -144,6 +146,10 @@ class Databases:
         eventually(lambda: all(writer.error or writer.acknowledged >= goal for writer, goal in goals.items()), SECONDS, "all commit rows", 0.2)
         failed = {database.task_id: cause for database, writer in self.writers.items() if (cause := writer.error or self.framework.ends(database))}
         assert not failed, f"databases failed {when}: {failed}"
+        for machine in self.layouts:
+            # systemd may move processes into the agent's unit, where they have no limits.
+            groups = agent_hosts.task_cgroups(machine)
+            assert groups and all(map(agent_hosts.CONTAINER_ID.search, groups)), (when, groups)
         print(f"{len(self.writers)} databases commit rows {when}", flush=True)
 
     def kill(self, databases: list[Database]) -> None:

@@ -10,23 +10,32 @@ from harness.cluster import REPOSITORY
 from suites.migration.support import postgres
 from harness.fleet import our_packages, their_packages
 
-COMMIT_0_5_0 = "ff4c47e5"
+COMMITS = {"0.5.0": "ff4c47e5", "0.6.0": "c37a2cac"}
 
 
-def programs_of_0_5_0() -> pathlib.Path:
-    return pathlib.Path(subprocess.check_output([REPOSITORY / "scripts/build-last-release", COMMIT_0_5_0], text=True).strip())
+def programs_of(release: str) -> pathlib.Path:
+    command = [str(REPOSITORY / "scripts/build-last-release"), COMMITS[release]]
+    return pathlib.Path(subprocess.check_output(command, text=True).strip())
+
+
+def add_release(directory: pathlib.Path, release: str) -> None:
+    """Writes RELEASE.deb, with that release's units and scripts, unless it exists."""
+    package = directory / f"{release}.deb"
+    if package.exists():
+        return
+
+    with tempfile.TemporaryDirectory() as scratch:
+        source = pathlib.Path(scratch)
+        archive = subprocess.check_output(["git", "archive", COMMITS[release]], cwd=REPOSITORY)
+        subprocess.run(["tar", "-x"], input=archive, cwd=source, check=True)
+        # Its version must be lower than ours, even if RELEASE has not changed since.
+        (source / "RELEASE").write_text(f"{release}~released\n")
+        our_packages(source, source, programs_of(release))
+        shutil.move(source / "ours.deb", package)
 
 
 def make_packages(directory: pathlib.Path) -> None:
-    """Writes ours.deb, theirs.deb and 0.5.0.deb, which has that release's units and scripts too."""
-    with tempfile.TemporaryDirectory() as scratch:
-        source = pathlib.Path(scratch)
-        archive = subprocess.check_output(["git", "archive", COMMIT_0_5_0], cwd=REPOSITORY)
-        subprocess.run(["tar", "-x"], input=archive, cwd=source, check=True)
-        # Its version must be lower than ours, even if RELEASE has not changed since.
-        (source / "RELEASE").write_text("0.5.0~released\n")
-        our_packages(source, source, programs_of_0_5_0())
-        shutil.move(source / "ours.deb", directory / "0.5.0.deb")
+    """Writes ours.deb and theirs.deb."""
     our_packages(directory)
     their_packages(directory)
 
@@ -34,3 +43,4 @@ def make_packages(directory: pathlib.Path) -> None:
 if __name__ == "__main__":
     postgres.make_files(pathlib.Path(sys.argv[1]))
     make_packages(pathlib.Path(sys.argv[1]))
+    add_release(pathlib.Path(sys.argv[1]), "0.5.0")

@@ -1,4 +1,7 @@
-"""Ways to replace one build with another: by hand, with packages, and with the playbook. The builds are `theirs`, `ours` and `0.5.0`."""
+"""Ways to replace one build with another: by hand, with packages, and with the playbook.
+
+The builds are `theirs`, `ours`, `0.5.0` and `0.6.0`.
+"""
 
 import pathlib
 import shlex
