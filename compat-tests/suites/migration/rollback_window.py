@@ -30,8 +30,9 @@ LOGGERS = {
 
 
 @pytest.mark.skipif(not shutil.which("logrotate"), reason="not installed: logrotate")
-@pytest.mark.parametrize("logger", LOGGERS)
-def test_a_task_with_a_logger_runs_and_keeps_its_output(start_cluster, tmp_path, logger):
+@pytest.mark.parametrize("logger, restarts", [("logrotate", False), ("logrotate", True),
+                                              ("journald", False)])
+def test_a_task_with_a_logger_runs_and_keeps_its_output(start_cluster, tmp_path, logger, restarts):
     for name in {LOGGER, *Cluster.HELPERS}:
         (tmp_path / name).symlink_to(BIN_DIR / name)
     cluster = start_cluster(launcher_dir=tmp_path, **LOGGERS[logger])
@@ -39,6 +40,8 @@ def test_a_task_with_a_logger_runs_and_keeps_its_output(start_cluster, tmp_path,
     (tmp_path / LOGGER).unlink()
     (tmp_path / LOGGER).write_text(LIKE_APACHES)
     (tmp_path / LOGGER).chmod(0o755)
+    if restarts:
+        cluster.restart_agent()
 
     batch = Batch(cluster.master.address, "logged")
     batch.launch(["job"], "echo hello")

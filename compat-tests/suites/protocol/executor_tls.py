@@ -1,5 +1,6 @@
 """Executors set up TLS once, and then need no file and little CPU time to reach their agent."""
 
+import json
 import os
 import pathlib
 import shutil
@@ -8,10 +9,10 @@ import subprocess
 
 import pytest
 
-from harness import cgroups, guarded
+from harness import cgroups, guarded, pki
 from harness.cluster import BIN_DIR, REPOSITORY
 from harness.long import long
-from harness.tls_cluster import HELPERS, site  # noqa: F401
+from harness.tls_cluster import HELPERS, settings, site  # noqa: F401
 from harness.waiting import eventually
 
 # ruff: noqa: F811
@@ -69,6 +70,26 @@ def test_a_half_renewed_certificate_and_a_sigterm_for_the_relay_end_nothing(site
 
     shutil.copy(site.directory / "new.key", site.directory / "executor/own.key")
     os.kill(*relays(site), signal.SIGTERM)
+    site.restart_agent()
+
+    site.assert_survived(["task"])
+    [stderr] = site.agent.work_dir.glob("slaves/*/frameworks/*/executors/task/runs/latest/stderr")
+    assert stderr.read_text().count("Keeping the previous certificate") == 1
+
+
+@our_executors
+def test_a_task_survives_a_restart_after_its_ca_directory_is_emptied(site):
+    cas = site.directory / "cas"
+    cas.mkdir()
+    name = pki.openssl("x509 -noout -hash -in", str(site.directory / "old")).strip()
+    certificate = shutil.copy(site.directory / "old", cas / f"{name}.0")
+
+    variables = settings(site.directory / "executor") | {"LIBPROCESS_SSL_CA_DIR": str(cas)}
+    del variables["LIBPROCESS_SSL_CA_FILE"]
+    site.start(executor_environment_variables=json.dumps(variables), **PATIENT)
+    site.run(["task"])
+
+    os.unlink(certificate)
     site.restart_agent()
 
     site.assert_survived(["task"])

@@ -127,7 +127,7 @@ pub struct Config {
     pub heartbeat_interval: Duration,
     /// Where the output of containers goes.
     pub logger: Logger,
-    /// The helper of the journald logger and of logger plug-ins.
+    /// The helper of the built-in loggers and of logger plug-ins.
     pub logger_helper: LoggerHelper,
     /// Resolves secret references.
     pub secret_resolver: Option<crate::SecretResolver>,

@@ -100,6 +100,11 @@ impl Tls {
 
     /// Like [`Tls::new`], for a program that only connects and so needs no certificate of its own.
     pub fn for_client(config: &TlsConfig) -> Result<Tls, TlsError> {
+        Tls::with_ca_files(config, &[])
+    }
+
+    /// Also loads these files of the CA directory, which OpenSSL would read only when needed.
+    fn with_ca_files(config: &TlsConfig, files: &[std::path::PathBuf]) -> Result<Tls, TlsError> {
         if config.support_downgrade {
             tracing::warn!("Failed SSL connections will be downgraded to a non-SSL socket");
         }
@@ -120,6 +125,10 @@ impl Tls {
                     let loaded = context.load_verify_locations(file, directory);
                     loaded.map_err(|error| TlsError::File("CA file and/or directory", shown, error))?;
                 }
+            }
+            for file in files {
+                // OpenSSL skips an invalid file in the directory too.
+                let _ = context.load_verify_locations(Some(file), None);
             }
             context.set_verify_depth(config.verification_depth);
         }

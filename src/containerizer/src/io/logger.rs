@@ -240,6 +240,12 @@ impl LogrotateFlags {
     fn open(&self, reader: &Reader<'_>) -> Result<Output, String> {
         let (config, sizes) = (reader.config, self.of(reader.config)?);
         let launcher_dir = self.programs.launcher_dir.as_ref().map_or_else(|| reader.agent.launcher_dir.clone(), PathBuf::from);
+        let helper = if launcher_dir == reader.agent.launcher_dir {
+            reader.agent.logger_helper.path(&launcher_dir)
+        } else {
+            launcher_dir.join(HELPER)
+        };
+
         let mut environment = process::helper_environment();
         // For the helper of Apache Mesos.
         environment.insert("LIBPROCESS_IP".to_owned(), "127.0.0.1".to_owned());
@@ -254,7 +260,7 @@ impl LogrotateFlags {
             let options = stream.pick(&sizes.logrotate_stdout_options, &sizes.logrotate_stderr_options);
             arguments.extend(options.as_ref().map(|options| format!("--logrotate_options={options}")));
             arguments.extend(config.user.as_ref().map(|user| format!("--user={user}")));
-            reader.start(stream, &launcher_dir.join(HELPER), &arguments, &environment, &[])
+            reader.start(stream, &helper, &arguments, &environment, &[])
         })
     }
 }

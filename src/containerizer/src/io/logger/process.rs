@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -23,18 +23,19 @@ use crate::host::spawn::Command;
 pub(super) const HELPER: &str = "mesos-logrotate-logger";
 
 /// The helper that was installed when the agent started. A rollback replaces it under the running
-/// agent, and Apache's has no relay mode.
+/// agent. Apache's has no relay mode, and that of 0.6.0 does not start a session.
 #[derive(Debug, Clone, Default)]
 pub struct LoggerHelper(Option<Arc<File>>);
 
 impl LoggerHelper {
     /// Keeps the program open, if it exists.
     pub fn open(launcher_dir: &Path) -> Self {
-        Self(File::open(launcher_dir.join(HELPER)).ok().map(Arc::new))
+        let file = File::open(launcher_dir.join(HELPER)).ok();
+        Self(file.filter(is_binary).map(Arc::new))
     }
 
     /// The installed path while it is the same program, because a process is named after its path.
-    fn path(&self, launcher_dir: &Path) -> PathBuf {
+    pub(super) fn path(&self, launcher_dir: &Path) -> PathBuf {
         let installed = launcher_dir.join(HELPER);
         match &self.0 {
             Some(file) if inode(file.metadata()) != inode(installed.metadata()) => {
@@ -43,6 +44,12 @@ impl LoggerHelper {
             _ => installed,
         }
     }
+}
+
+/// An interpreter could not open a script through a descriptor that closes on `exec`.
+fn is_binary(file: &File) -> bool {
+    let mut start = [0; 2];
+    file.read_exact_at(&mut start, 0).is_ok() && start != *b"#!"
 }
 
 fn inode(metadata: io::Result<std::fs::Metadata>) -> Option<(u64, u64)> {

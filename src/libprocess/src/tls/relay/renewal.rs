@@ -4,7 +4,8 @@
 //! restarted agent waits. The files are therefore loaded ahead of the next handshake, and a
 //! handshake that has waited too long uses the previous ones.
 
-use std::io;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
@@ -13,9 +14,12 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::metrics::lock;
 use crate::tls::reload::{FileVersions, file_versions};
-use crate::tls::{Tls, TlsConfig};
+use crate::tls::{Tls, TlsConfig, TlsError};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Between attempts to load the same files. Each costs the task CPU time.
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The default of the agent's `--executor_reregistration_timeout`.
 const REREGISTRATION_TIMEOUT: Duration = Duration::from_secs(2);
@@ -41,15 +45,15 @@ impl Credentials {
     /// Reads the files that the environment names.
     pub(super) fn load() -> io::Result<Self> {
         let config = crate::Config::from_env().map_err(io::Error::other)?.tls;
-        let versions = file_versions(&config);
+        let files = Files::find(&config);
         let (sender, state) = watch::channel(State {
-            tls: read(&config)?,
+            tls: read(&config, &files)?,
             checked: Instant::now(),
             checking: None,
         });
 
         let (checks, requests) = sync_channel(1);
-        std::thread::Builder::new().spawn(move || renew(&config, versions, &requests, &sender))?;
+        std::thread::Builder::new().spawn(move || renew(&config, files, &requests, &sender))?;
 
         Ok(Self {
             state,
@@ -83,36 +87,87 @@ fn reregistration_timeout() -> Duration {
         .map_or(REREGISTRATION_TIMEOUT, |timeout| timeout.to_std())
 }
 
-/// The result never reads the files again.
-fn read(config: &TlsConfig) -> io::Result<Tls> {
-    let tls = Tls::new(config).map_err(io::Error::other)?;
-    let tls = tls.ok_or_else(|| io::Error::other("LIBPROCESS_SSL_ENABLED is not set"))?;
+/// What is on disk.
+#[derive(PartialEq)]
+struct Files {
+    versions: FileVersions,
+    /// The certificates in the CA directory.
+    cas: Vec<PathBuf>,
+}
+
+impl Files {
+    fn find(config: &TlsConfig) -> Self {
+        let versions = file_versions(config);
+        let entries = config
+            .ca_dir
+            .iter()
+            .flat_map(std::fs::read_dir)
+            .flatten()
+            .flatten();
+        let mut cas: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+        cas.retain(|path| has_hashed_name(path) && path.is_file());
+        Self { versions, cas }
+    }
+
+    /// OpenSSL would accept a missing or empty CA directory, and then trust nobody.
+    fn lacks_some_of(&self, earlier: &Self) -> bool {
+        let mut pairs = earlier.versions.iter().zip(&self.versions);
+        pairs.any(|pair| matches!(pair, (Some(_), None)))
+            || (self.cas.is_empty() && !earlier.cas.is_empty())
+    }
+}
+
+/// OpenSSL trusts only files with names such as `5ad8a5d6.0`.
+fn has_hashed_name(path: &Path) -> bool {
+    let name = path
+        .file_name()
+        .and_then(|name| name.to_str()?.split_once('.'));
+    name.is_some_and(|(hash, number)| {
+        hash.len() == 8 && u32::from_str_radix(hash, 16).is_ok() && number.parse::<u32>().is_ok()
+    })
+}
+
+/// The result never needs the files again.
+fn read(config: &TlsConfig, files: &Files) -> io::Result<Tls> {
+    let tls = match (&config.key_file, &config.cert_file) {
+        (None, _) => Err(TlsError::NoKey),
+        (_, None) => Err(TlsError::NoCertificate),
+        _ => Tls::with_ca_files(config, &files.cas),
+    };
+    let tls = tls.map_err(io::Error::other)?;
+
     lock(&tls.loaded).watched = None;
     Ok(tls)
 }
 
 fn renew(
     config: &TlsConfig,
-    mut known: FileVersions,
+    mut loaded: Files,
     requests: &Receiver<()>,
     state: &watch::Sender<State>,
 ) {
+    let mut failed: Option<(Files, Instant)> = None;
+
     while requests.recv_timeout(CHECK_INTERVAL) != Err(RecvTimeoutError::Disconnected) {
         let began = Instant::now();
         state.send_modify(|state| state.checking = Some(began));
 
-        // OpenSSL would accept a missing CA directory, and then trust nobody.
-        let found = file_versions(config);
-        let is_missing = known
-            .iter()
-            .zip(&found)
-            .any(|pair| matches!(pair, (Some(_), None)));
-        if found != known && !is_missing {
-            known = found;
-
-            // This fails while only one of certificate and key is new, until the next change.
-            if let Ok(tls) = read(config) {
-                state.send_modify(|state| state.tls = tls);
+        let found = Files::find(config);
+        let last_attempt = failed.as_ref().filter(|(files, _)| *files == found);
+        let is_due = last_attempt.is_none_or(|(_, time)| time.elapsed() >= RETRY_INTERVAL);
+        if found != loaded && !found.lacks_some_of(&loaded) && is_due {
+            match read(config, &found) {
+                Ok(tls) => {
+                    state.send_modify(|state| state.tls = tls);
+                    loaded = found;
+                }
+                Err(error) => {
+                    if last_attempt.is_none() {
+                        let text = "mesos-tls-relay: Keeping the previous certificate, key and CAs";
+                        let _ = writeln!(io::stderr(), "{text}: {error}");
+                    }
+                    failed = Some((found, began));
+                }
             }
         }
 
