@@ -124,6 +124,20 @@ def test_a_new_driver_does_not_inherit_the_disconnection_of_a_silent_predecessor
         assert cluster.master.log().count("Framework failover timeout") == 1
 
 
+def test_a_new_driver_does_not_inherit_the_authentication_of_a_resumed_link(start):
+    cluster = start()
+    reset_links(cluster, cluster.driver)
+    cluster.run("after-the-reset")
+    forget_connections(cluster.master, cluster.driver)
+    cluster.driver.kill()
+
+    stranger = FragileDriver("ours", cluster.driver.machine, cluster.master.address, False)
+    with contextlib.closing(stranger):
+        stranger.tell(call="start")
+        errors = eventually(lambda: stranger.of("error"), DEADLINE, "a refusal")
+        assert "is not authenticated" in str(errors) and not stranger.of("registered")
+
+
 @long
 @pytest.mark.parametrize("status", ["401 Unauthorized", "403 Forbidden"])
 def test_a_reset_by_an_older_agent_that_hides_its_uptime_breaks_the_link(start, status):
