@@ -67,7 +67,9 @@ impl Master {
             return;
         }
         let connected = present.iter().find(|id| self.agent(id).is_some_and(|agent| agent.connected));
-        if let Some(id) = connected {
+        let version = message.resource_version_uuid.as_ref();
+        let retried = present.iter().find(|id| self.is_retry_with_tasks(id, version));
+        if let Some(id) = connected.or(retried) {
             info!(self, [id], "Agent {} already registered, resending acknowledgement", self.agent_name(id));
             self.send_registered_agent(id);
             return;

@@ -68,6 +68,17 @@ impl Master {
             })
     }
 
+    /// Whether a registration comes from this agent's own process, which has been given tasks.
+    /// It keeps its ID even if the link has broken meanwhile. The next ping makes it reregister.
+    pub(super) fn is_retry_with_tasks(&self, id: &AgentId, version: Option<&Uuid>) -> bool {
+        let Some(agent) = self.agent(id).filter(|_| !self.is_leaving(id)) else {
+            return false;
+        };
+
+        let is_same_process = version.is_some() && agent.resource_version.as_ref() == version;
+        is_same_process && !agent.tasks.is_empty()
+    }
+
     /// Whether a registration at this agent's address must be ignored for now. Disconnects the agent once its successor is certain.
     pub(super) fn doubts_successor(&mut self, id: &AgentId, version: Option<&Uuid>) -> bool {
         let other = self
