@@ -50,7 +50,7 @@ pub const ATTEMPT_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_PROBE_DELAY: Duration = Duration::from_secs(30);
 
 /// After a dial of this length, the address may belong to another process than the one that the messages are for.
-const SLOW_DIAL: Duration = Duration::from_secs(1);
+pub const SLOW_DIAL: Duration = Duration::from_secs(1);
 
 /// How long messages wait for a peer to identify itself. Some third-party drivers never answer.
 const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(3);

@@ -21,6 +21,7 @@ use bytes::Bytes;
 use tokio::sync::{Notify, Semaphore, oneshot};
 
 use self::batch::Batch;
+use crate::link::SLOW_DIAL;
 use crate::node::{LinkMode, NodeInner};
 use crate::upid::{Address, Upid};
 
@@ -60,10 +61,33 @@ impl Peer {
     fn is_unused(&self) -> bool {
         self.persistent.is_none() && self.temporary.is_none() && self.links.is_empty()
     }
+
+    /// Ends a temporary socket that is still opening, because a new link could overtake it. Returns
+    /// the messages for the link to send first. After a slow dial there are none: they may be for
+    /// an earlier process at the address.
+    fn cancel_temporary(&mut self, address: Address) -> Option<Batch> {
+        let socket = self.temporary.clone()?;
+        let mut queue = lock(&socket.queue);
+        if queue.has_written {
+            return None;
+        }
+
+        let waiting = std::mem::take(&mut queue.waiting);
+        self.temporary = None;
+        socket.abort.notify_one();
+
+        if socket.created_at.elapsed() >= SLOW_DIAL {
+            let bytes = waiting.bytes;
+            tracing::warn!("Dropped {bytes} bytes of messages to {address} that predate its link");
+            return None;
+        }
+        Some(waiting)
+    }
 }
 
 struct Socket {
     persistent: bool,
+    created_at: Instant,
     queue: Mutex<Queue>,
     wake: Notify,
     /// Closes the socket at once, whatever it is doing.
@@ -85,6 +109,8 @@ struct Queue {
     waiting: Batch,
     /// Bytes that the task has taken and not written yet.
     writing: usize,
+    /// Whether the task has ever taken a message.
+    has_written: bool,
     superseded: Option<Instant>,
     reset: Option<Reset>,
     renewed: bool,
@@ -115,7 +141,13 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Socket {
     fn new(persistent: bool) -> Arc<Socket> {
-        Arc::new(Socket { persistent, queue: Mutex::default(), wake: Notify::new(), abort: Notify::new() })
+        Arc::new(Socket {
+            persistent,
+            created_at: Instant::now(),
+            queue: Mutex::default(),
+            wake: Notify::new(),
+            abort: Notify::new(),
+        })
     }
 
     fn request(&self, change: impl FnOnce(&mut Queue)) {
@@ -171,6 +203,8 @@ impl Outbound {
                 old.superseded = Some(Instant::now());
                 fresh.request(|fresh| fresh.waiting = std::mem::take(&mut old.waiting));
             });
+        } else if let Some(waiting) = peer.cancel_temporary(to.address) {
+            fresh.request(|fresh| fresh.waiting = waiting);
         }
     }
 

@@ -238,6 +238,37 @@ async fn what_waits_when_a_peer_is_linked_anew_goes_over_the_new_socket() {
     assert!(seen.starts_with("POST /x/waits "), "{seen}");
 }
 
+/// Sends a message, links after `dial`, and sends another. Returns what the link carries.
+async fn link_during_a_dial(dial: Duration) -> String {
+    let (node, peer) = (node().await, Peer::new().await);
+    let _inbox = node.spawn_process("a").unwrap();
+
+    // The test has one thread, so no socket opens before the next `await`.
+    node.send("a", &peer.upid("x"), "early", "");
+    std::thread::sleep(dial);
+    node.link("a", &peer.upid("x"), LinkMode::Reuse);
+    node.send("a", &peer.upid("x"), "late", "end");
+
+    // The canceled socket may have connected, but carries nothing.
+    let mut stream = peer.accept().await;
+    if soon(stream.peek(&mut [0])).await.unwrap_or(0) == 0 {
+        stream = peer.accept().await;
+    }
+    read_until(&mut stream, b"end\r\n0\r\n\r\n").await
+}
+
+#[tokio::test]
+async fn a_link_first_sends_what_waits_for_a_temporary_socket() {
+    let seen = link_during_a_dial(Duration::ZERO).await;
+    assert!(seen.starts_with("POST /x/early "), "{seen}");
+}
+
+#[tokio::test]
+async fn a_link_drops_what_waits_for_a_slow_temporary_socket() {
+    let seen = link_during_a_dial(libprocess::link::SLOW_DIAL).await;
+    assert!(seen.starts_with("POST /x/late "), "{seen}");
+}
+
 #[tokio::test]
 async fn a_reset_discards_what_is_stuck_and_refused_connections_then_break_no_link() {
     let (node, peer) = (node().await, Peer::new().await);

@@ -211,9 +211,9 @@ impl World {
         is_registration: bool,
         deliver: Deliver,
     ) {
-        let Some(deliver) = self.hold_if_unlinked(ends, deliver) else {
-            return;
-        };
+        if let Some(socket) = self.slow_socket_if_unlinked(ends) {
+            return socket.hold(name, rule, deliver);
+        }
 
         self.dial(ends);
         let queued_at = self.now;

@@ -249,6 +249,7 @@ impl World {
         } else if let Some(socket) = self.dial((from, to)) {
             self.put_on_wire(from, to, Some(socket), Box::new(|_| {}));
         }
+        self.cancel_slow_socket((from, to));
     }
 
     /// Ends a master's link. A reset drops the packets in flight, and the next packet opens a new connection.

@@ -270,6 +270,7 @@ impl Connection {
             && (take(&mut queue.flushed) || self.link.may_write())
         {
             queue.writing = queue.waiting.bytes;
+            queue.has_written = true;
             let (messages, pieces) = self.copies.add(take(&mut queue.waiting));
             self.link.write(messages);
             self.unwritten = pieces;

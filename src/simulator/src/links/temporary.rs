@@ -1,4 +1,8 @@
-//! A temporary socket that is slow to open. A later link has its own connection, and overtakes it.
+//! A temporary socket that is slow to open. A later link has its own connection.
+
+use std::time::Duration;
+
+use libprocess::link::{Resend, SLOW_DIAL};
 
 use super::{Deliver, Ends};
 use crate::test_worlds::Words;
@@ -8,7 +12,23 @@ use crate::world::World;
 #[derive(Default)]
 pub struct SlowSocket {
     dialed_at: Option<u64>,
-    waiting: Vec<Deliver>,
+    waiting: Vec<Held>,
+}
+
+struct Held {
+    name: String,
+    rule: Resend,
+    deliver: Deliver,
+}
+
+impl SlowSocket {
+    pub(super) fn hold(&mut self, name: String, rule: Resend, deliver: Deliver) {
+        self.waiting.push(Held {
+            name,
+            rule,
+            deliver,
+        });
+    }
 }
 
 impl World {
@@ -24,18 +44,35 @@ impl World {
         self.after(from, lasts, move |world| world.open_slow_socket((from, to)));
     }
 
-    /// Returns the message if it takes another connection.
-    pub(super) fn hold_if_unlinked(&mut self, ends: Ends, deliver: Deliver) -> Option<Deliver> {
+    /// The socket for the next message, unless that takes another connection.
+    pub(super) fn slow_socket_if_unlinked(&mut self, ends: Ends) -> Option<&mut SlowSocket> {
         let now = self.now;
         let connection = self.connection(ends.0, ends.1);
         let is_unlinked = connection.links.is_empty() && connection.sender.is_none();
-        let Some(socket) = connection.slow_socket.as_mut().filter(|_| is_unlinked) else {
-            return Some(deliver);
-        };
+        let socket = connection.slow_socket.as_mut().filter(|_| is_unlinked)?;
 
         socket.dialed_at.get_or_insert(now);
-        socket.waiting.push(deliver);
-        None
+        Some(socket)
+    }
+
+    /// A new link sends the waiting messages first, or drops them after a slow dial. Pings stay
+    /// behind, as with an older master, because agents must tolerate that.
+    pub fn cancel_slow_socket(&mut self, ends: Ends) {
+        let now = self.now;
+        let Some(socket) = &mut self.connection(ends.0, ends.1).slow_socket else {
+            return;
+        };
+
+        let age = Duration::from_nanos(now - socket.dialed_at.unwrap_or(now));
+        let waiting = std::mem::take(&mut socket.waiting).into_iter();
+        let (pings, others) = waiting.partition(|held| held.name.ends_with("PingSlaveMessage"));
+        socket.waiting = pings;
+
+        if age < SLOW_DIAL {
+            for held in others {
+                self.send_on_link(ends, held.name, held.rule, false, held.deliver);
+            }
+        }
     }
 
     fn open_slow_socket(&mut self, (from, to): Ends) {
@@ -48,7 +85,7 @@ impl World {
             return;
         }
 
-        for deliver in socket.waiting {
+        for Held { deliver, .. } in socket.waiting {
             if !self.connection(from, to).links.is_empty() {
                 self.count("message overtaken by a link");
             }
