@@ -129,6 +129,12 @@ fn processor_limits_of_version_2_mean_the_same() {
         let cgroup = docker.cgroup(Version::V2);
         Cpu(&cgroup).set_docker_shares(1024).unwrap();
         assert_eq!(docker.text("cpu.weight"), weight);
+
+        // The scale is remembered in such an attribute, which needs CAP_SYS_ADMIN.
+        if crate::attributes::write(&docker.0, c"trusted.mesos.test", 1).is_err() {
+            eprintln!("SKIPPED: trusted attributes are not allowed here");
+            continue;
+        }
         Cpu(&cgroup).set_docker_shares(2048).unwrap();
         assert_eq!(docker.text("cpu.weight"), expected);
     }
