@@ -51,6 +51,9 @@ impl Master {
     }
 
     pub(super) fn draining(&mut self, id: &AgentId, config: DrainConfig) -> Result<(), Refusal> {
+        // The registry ignores the drain of an agent that it has removed since the call.
+        self.is_admitted_or_unreachable(id)?;
+
         info!(self, in HTTP, [id], "Transitioning agent {id} to the DRAINING state");
         self.note_agent_event(id, "draining");
         if let Some(agent) = self.agent(id).cloned() {
