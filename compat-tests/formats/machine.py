@@ -178,7 +178,7 @@ class Machine:
 
     def master(self, first_pid: int = 0, **more: Any) -> Master:
         started = self._start(Master, "master", first_pid, more).start()
-        self.made_by = http.get_json(started.address, "/version")["git_sha"]
+        self.made_by = http.get_json(started.address, "/version").get("git_sha", "")
         return started
 
     def docker(self) -> Docker:

@@ -1,4 +1,4 @@
-"""A containerd of the tests' own. Without one, dockerd would use the machine's."""
+"""A containerd of the tests' own, which runs apart from their dockerd."""
 
 import contextlib
 import pathlib

@@ -92,7 +92,7 @@ class Unavailable(Exception):
 class Dockerd:
     """The daemon, in DIRECTORY."""
 
-    def start(self, *options):
+    def start(self, *options, separate_containerd=False):
         DIRECTORY.mkdir(parents=True)
         write_command()
         with open(DIRECTORY / "log", "ab") as log:
@@ -100,9 +100,14 @@ class Dockerd:
                 subprocess.run(["ip", *change], stderr=log)
         # The machine's daemon.json could contradict the options.
         (DIRECTORY / "daemon.json").write_text("{}")
-        self.containerd = Containerd(DIRECTORY / "containerd")
-        self.options = [f"--config-file={DIRECTORY}/daemon.json",
-                        f"--containerd={self.containerd.socket}", *options]
+        self.options = [f"--config-file={DIRECTORY}/daemon.json", *options]
+
+        # dockerd starts a containerd of its own only if it does not find the machine's.
+        self.containerd = None
+        if separate_containerd or os.path.lexists("/run/containerd/containerd.sock"):
+            self.containerd = Containerd(DIRECTORY / "containerd")
+            self.options.append(f"--containerd={self.containerd.socket}")
+
         self.resume()
         make_image()
         return self
@@ -133,7 +138,8 @@ class Dockerd:
     def clean_up(self):
         self.process.terminate()
         self.process.wait(30)
-        self.containerd.close()
+        if self.containerd:
+            self.containerd.close()
         for line in reversed(pathlib.Path("/proc/self/mounts").read_text().splitlines()):
             if line.split()[1].startswith(f"{DIRECTORY}/"):
                 subprocess.run(["umount", "--lazy", line.split()[1]], check=True)

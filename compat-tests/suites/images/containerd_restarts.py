@@ -21,7 +21,7 @@ HAS_PIDFD_STATUS = [int(number) for number in re.findall(r"\d+", os.uname().rele
 def containerd():
     with own_network():
         try:
-            daemon = dockerd.Dockerd().start("--live-restore")
+            daemon = dockerd.Dockerd().start("--live-restore", separate_containerd=True)
         except dockerd.Unavailable as why:
             pytest.skip(str(why))
         yield daemon.containerd
