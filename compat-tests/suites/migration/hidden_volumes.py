@@ -22,7 +22,7 @@ from harness.tasks import command_task
 from harness.waiting import eventually
 from harness.zookeeper import FollowingAgent
 from suites.migration.support.gate import UNDECIDED, Gate
-from suites.migration.support.rehearsal_files import programs_of_0_5_0
+from suites.migration.support.rehearsal_files import programs_of
 from suites.migration.support.writers import RESOURCES, Writers, mount, rows
 
 pytestmark = pytest.mark.ours_only("replaces agents by ours")
@@ -43,7 +43,7 @@ def cover(directory):
 def switch_to_0_5(request, monkeypatch):
     if request.param == "imitated":
         return lambda site: cover(site.agent.work_dir)
-    programs = programs_of_0_5_0()
+    programs = programs_of("0.5.0")
 
     class Agent(FollowingAgent):
         program = programs / "mesos-agent"
