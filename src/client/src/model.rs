@@ -120,6 +120,8 @@ pub struct Framework<T = serde::de::IgnoredAny> {
     pub used_resources: Amounts,
     pub offered_resources: Amounts,
     #[serde(skip_serializing)]
+    pub labels: Vec<Label>,
+    #[serde(skip_serializing)]
     pub tasks: Vec<T>,
 }
 

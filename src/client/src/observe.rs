@@ -3,11 +3,13 @@
 use std::collections::HashMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use outcomes::{Gap, Observation, Question, Quorum};
+use outcomes::{Gap, Observation, Question, Quorum, declared};
 use proto::mesos::{self, v1};
 use serde::Deserialize;
 
-use crate::model::{AgentState, ClusterState, FrameworkState, Metrics, Source, Task, TaskState};
+use crate::model::{
+    AgentState, ClusterState, FrameworkState, Label, Metrics, Source, Task, TaskState,
+};
 use crate::{Failure, Kind, Server};
 
 /// The leader's responses, which an [`Observation`] borrows.
@@ -152,6 +154,7 @@ impl ClusterState {
             name: one.name.as_str().into(),
             subscribed: one.state == FrameworkState::Active,
             completed: one.state == FrameworkState::Completed,
+            declared_replicas: declared::framework_replicas(one.labels.iter().map(Label::pair)),
             ..Default::default()
         });
         let registered = self.agents.iter().filter(|one| !one.pid.is_empty());
@@ -184,10 +187,9 @@ impl Task {
         };
         let reason = current
             .and_then(|status| v1::task_status::Reason::from_str_name(status.reason.as_ref()?));
-        outcomes::Task {
+        let mut observed = outcomes::Task {
             id: self.id.as_str().into(),
             name: self.name.as_str().into(),
-            service_label: self.service_label().map(Into::into),
             framework_id: self.framework_id.as_str().into(),
             agent_id: self.slave_id.as_str().into(),
             state: mesos::TaskState::from_str_name(state.as_str())
@@ -214,6 +216,12 @@ impl Task {
                 .and_then(|status| status.message.as_deref())
                 .unwrap_or_default()
                 .into(),
+            ..Default::default()
+        };
+
+        for (key, value) in self.labels.iter().map(Label::pair) {
+            observed.read_label(key, value);
         }
+        observed
     }
 }

@@ -1,7 +1,7 @@
 //! Typed reads of the v1 API. Only it has the source, reason and message of a status, and the whole state at one moment.
 //!
 //! Responses are not parsed as protobuf messages, because forks have enum values that the schema lacks. Amounts, attributes
-//! and all labels but the service's are left out: `reads.rs` has them.
+//! and the task labels that `outcomes` does not read are left out: `reads.rs` has them.
 
 use std::collections::BTreeMap;
 
@@ -174,6 +174,7 @@ struct FrameworkInfo {
     failover_timeout: Value,
     role: Option<String>,
     roles: Vec<String>,
+    labels: Labels,
 }
 
 impl From<ListedFramework> for Framework {
@@ -187,6 +188,7 @@ impl From<ListedFramework> for Framework {
             failover_timeout: info.failover_timeout,
             role: info.role,
             roles: info.roles,
+            labels: info.labels.labels,
             active: listed.active,
             connected: listed.connected,
             registered_time: listed.registered_time.seconds(),
@@ -217,6 +219,10 @@ struct Labels {
 
 impl From<ListedTask> for Task {
     fn from(listed: ListedTask) -> Self {
+        let mut labels = listed.labels.labels;
+        labels.retain(Label::is_declaration);
+        labels.shrink_to_fit();
+
         Self {
             id: listed.task_id.value,
             name: listed.name,
@@ -226,7 +232,7 @@ impl From<ListedTask> for Task {
             state: listed.state,
             statuses: listed.statuses,
             health_check: listed.health_check,
-            labels: Vec::from_iter(listed.labels.labels.into_iter().find(Label::names_service)),
+            labels,
             ..Self::default()
         }
     }

@@ -45,6 +45,11 @@ impl<'a> Index<'a> {
         }
     }
 
+    /// [`crate::declared::wanted`] for the service with this name and these tasks.
+    pub(crate) fn wanted(&self, framework: &str, name: &str, tasks: &[&Task<'_>]) -> Option<usize> {
+        crate::declared::wanted(self.frameworks.get(framework).copied(), name, tasks)
+    }
+
     pub(crate) fn framework_name(&self, id: &'a str) -> &'a str {
         self.frameworks.get(id).map_or(id, |one| &one.name)
     }

@@ -31,6 +31,7 @@
 
 mod baseline;
 mod check;
+pub mod declared;
 pub mod drain;
 pub mod exits;
 mod index;

@@ -1,6 +1,7 @@
 //! The input. Times are seconds since 1970, and `None` means that the source does not report the value.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use crate::{Question, Task};
 
@@ -29,6 +30,8 @@ pub struct Framework<'a> {
     /// Connected and active.
     pub subscribed: bool,
     pub completed: bool,
+    /// The counts that its labels declare, by service. See [`crate::declared`].
+    pub declared_replicas: BTreeMap<String, usize>,
     /// Whether it has suppressed offers in all its roles.
     pub suppressed: Option<bool>,
     /// By this leader: the metric `master/frameworks/NAME/ID/offers/sent`.

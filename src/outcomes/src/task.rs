@@ -15,6 +15,10 @@ pub struct Task<'a> {
     pub name: Cow<'a, str>,
     /// The first value of the label [`crate::service::LABEL`] that is not empty.
     pub service_label: Option<Cow<'a, str>>,
+    /// Whether the label [`crate::declared::JOB`] is `true`.
+    pub declared_job: bool,
+    /// The label [`crate::declared::REPLICAS`]. [`crate::declared::wanted`] has the current count.
+    pub declared_replicas: Option<usize>,
     pub framework_id: Cow<'a, str>,
     pub agent_id: Cow<'a, str>,
     pub state: TaskState,
@@ -82,8 +86,12 @@ impl Task<'_> {
         )
     }
 
-    /// Marathon runs no jobs.
     pub(crate) fn may_be_job(&self) -> bool {
+        if self.declared_job || self.declared_replicas.is_some() {
+            return self.declared_job;
+        }
+
+        // Marathon runs no jobs.
         !self.has_health_check && !self.id.contains("._app.")
     }
 

@@ -55,7 +55,15 @@ pub struct Label {
 }
 
 impl Label {
-    pub(crate) fn names_service(&self) -> bool {
+    pub fn pair(&self) -> (&str, &str) {
+        (&self.key, &self.value)
+    }
+
+    pub(crate) fn is_declaration(&self) -> bool {
+        outcomes::declared::is_task_key(&self.key)
+    }
+
+    fn names_service(&self) -> bool {
         self.key == outcomes::service::LABEL && !self.value.is_empty()
     }
 }

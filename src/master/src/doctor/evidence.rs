@@ -1,6 +1,7 @@
 //! One line of a finding, and the object that it is about.
 
 use master_core::state::{Agent, Framework, Task};
+use outcomes::declared::is_task_key;
 use proto::numbers::mesos::{label, labels};
 use serde::Serialize;
 
@@ -121,16 +122,20 @@ pub(super) fn task_name(task: &Task) -> &str {
         .unwrap_or_default()
 }
 
-pub(super) fn service_label(task: &Task) -> Option<&str> {
-    let list = task.fields().message(proto::numbers::mesos::task::LABELS)?;
-    list.messages(labels::LABELS).find_map(|mut fields| {
-        if fields.string(label::KEY)? != outcomes::service::LABEL {
-            return None;
-        }
-        fields
-            .string(label::VALUE)
-            .filter(|value| !value.is_empty())
+/// The keys and values of the labels that `outcomes` reads.
+pub(super) fn declarations(task: &Task) -> impl Iterator<Item = (&str, &str)> {
+    let list = task.fields().message(proto::numbers::mesos::task::LABELS);
+    let all = list.unwrap_or_default().messages(labels::LABELS);
+    all.filter_map(|mut fields| {
+        let key = fields.string(label::KEY).filter(|key| is_task_key(key))?;
+        Some((key, fields.string(label::VALUE)?))
     })
+}
+
+pub(super) fn service_label(task: &Task) -> Option<&str> {
+    declarations(task)
+        .find(|(key, value)| *key == outcomes::service::LABEL && !value.is_empty())
+        .map(|(_, value)| value)
 }
 
 #[derive(Clone, Serialize)]

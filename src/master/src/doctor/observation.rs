@@ -1,6 +1,6 @@
 //! The master's state as the input of the assessment of outcomes.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use master_core::State;
 use master_core::state::{Framework, Task};
@@ -9,7 +9,7 @@ use outcomes::{Condition, Observation, WINDOW_SECONDS};
 use proto::mesos::TaskState;
 use proto::numbers::mesos::{task, task_status as status};
 
-use super::evidence::{service_label, task_name};
+use super::evidence::{declarations, service_label, task_name};
 use super::scene::Scene;
 use super::{blocked, schedulers};
 
@@ -40,7 +40,6 @@ fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
     let mut observed = outcomes::Task {
         id: task.id.as_str().into(),
         name: task_name(task).into(),
-        service_label: service_label(task).map(Into::into),
         framework_id: task.framework_id.as_str().into(),
         agent_id: task.agent_id.as_str().into(),
         state: task.state,
@@ -52,6 +51,9 @@ fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
         },
         ..Default::default()
     };
+    for (key, value) in declarations(task) {
+        observed.read_label(key, value);
+    }
     for mut fields in task.statuses() {
         let state = fields.integer(status::STATE);
         observed.has_run |= state == Some(TaskState::TaskRunning as i32);
@@ -105,6 +107,13 @@ fn notable_tasks<'a>(scene: &Scene<'a>) -> Vec<outcomes::Task<'a>> {
         .collect()
 }
 
+fn declared_replicas(framework: &Framework) -> BTreeMap<String, usize> {
+    let labels = framework.info.labels.iter().flat_map(|list| &list.labels);
+    outcomes::declared::framework_replicas(
+        labels.filter_map(|label| Some((label.key.as_str(), label.value.as_deref()?))),
+    )
+}
+
 /// What the reader may see.
 pub(super) fn observe<'a>(scene: &Scene<'a>) -> Observation<'a> {
     let frameworks = all_frameworks(scene.visible).map(|framework| outcomes::Framework {
@@ -112,6 +121,7 @@ pub(super) fn observe<'a>(scene: &Scene<'a>) -> Observation<'a> {
         name: framework.info.name.as_str().into(),
         subscribed: framework.connected() && framework.active,
         completed: framework.unregistered_time.is_some(),
+        declared_replicas: declared_replicas(framework),
         offers_blocked: blocked::describe(scene, framework),
         launches_rejected: schedulers::rejections(scene, framework),
         ..Default::default()
