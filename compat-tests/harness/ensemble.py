@@ -23,7 +23,7 @@ def run(mesos: Mesos, script: str) -> subprocess.CompletedProcess[str]:
 
 
 def manual_blocks(page: str) -> list[str]:
-    return re.findall(r"^```sh \w+\n(.*?)^```", (REPOSITORY / "docs/operate" / page).read_text(), re.M | re.S)
+    return re.findall(r"^```sh \w+\n(.*?)^```", (REPOSITORY / "docs" / page).read_text(), re.M | re.S)
 
 
 def findings(mesos: Mesos) -> dict[str, str]:

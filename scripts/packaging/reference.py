@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Makes the reference of flags from what the programs declare, as their `--help` prints it.
 
-    reference.py PROGRAMS --markdown     prints docs/operate/flags.md
+    reference.py PROGRAMS --markdown     prints docs/reference/flags.md
     reference.py PROGRAMS SHARE          writes man pages and completions for bash below SHARE
 """
 

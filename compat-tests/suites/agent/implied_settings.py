@@ -1,4 +1,4 @@
-"""What one flag of an agent implies for, or requires of, another: the list in docs/operate/isolators.md.
+"""What one flag of an agent implies for, or requires of, another: the list in docs/reference/isolators.md.
 
 Apache Mesos takes seconds to start, so it runs most cases only with COMPAT_LONG=1. It misspells --nvidia_gpu_devices in one message.
 """

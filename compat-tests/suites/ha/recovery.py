@@ -101,7 +101,7 @@ def test_a_restore_brings_back_no_order_that_kills_tasks(start, tmp_path, order)
     mistyped = run(mesos, f"mesos registry restore {backup} --yes --work-dir {tmp_path}/typo")
     assert "has no replicated log" in mistyped.stderr
     assert "Restored" not in mistyped.stdout
-    (restore,) = (block for block in manual_blocks("backup.md") if "registry restore" in block)
+    (restore,) = (block for block in manual_blocks("guides/backup.md") if "registry restore" in block)
     for master in site.masters:
         shutil.copy(backup, master.work_dir)
         run(mesos, restore.replace("/var/lib/mesos", str(master.work_dir))).check_returncode()
@@ -137,7 +137,7 @@ def test_the_remedies_for_a_dead_zookeeper_and_for_lost_disks_keep_a_task(start,
         master.kill()
         shutil.rmtree(master.work_dir / "replicated_log")
     wait_finding(mesos, "quorum_lost")
-    (restore,) = (block for block in manual_blocks("backup.md") if "registry restore" in block)
+    (restore,) = (block for block in manual_blocks("guides/backup.md") if "registry restore" in block)
     for master in site.masters:
         master.stop()
         shutil.copy(backup, master.work_dir)

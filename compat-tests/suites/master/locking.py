@@ -39,7 +39,7 @@ def test_a_running_cluster_is_locked_without_losing_a_task(daemons, tmp_path, mo
     for name in "mesos", "default":
         (tmp_path / name).mkdir()
     (tmp_path / "mesos/zk").write_text(master.address)
-    secrets, shared, masters, tokens, lock, settings, _ = manual_blocks("tls-and-acls.md")
+    secrets, shared, masters, tokens, lock, settings, _ = manual_blocks("operate/tls-and-acls.md")
 
     def follow(block):
         local = {"/etc/": f"{tmp_path}/", "/var/lib/mesos": str(agent.work_dir), "systemctl": ":"}

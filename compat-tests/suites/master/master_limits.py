@@ -158,7 +158,7 @@ def test_small_calls_that_are_large_once_decoded_stay_within_the_memory_budget(l
     assert peak_mib(leader) < 1536
 
 
-# The limits of docs/operate/configuration.md. `saved_input` exceeds them, and `ordinary_clients` tests the time limit.
+# The limits of docs/reference/configuration.md. `saved_input` exceeds them, and `ordinary_clients` tests the time limit.
 
 
 @pytest.mark.parametrize("encoding", ["protobuf", *only_long("protobuf-gzip", "protobuf-chunked", "json", "json-gzip", "json-chunked")])

@@ -1,4 +1,4 @@
-"""docs/operate/passwords.md: what a reload of credentials does to clients that are connected."""
+"""docs/guides/passwords.md: what a reload of credentials does to clients that are connected."""
 
 import json
 import signal

@@ -31,7 +31,7 @@ pytestmark = [long, pytest.mark.ours_only("the release is ours"),
               privileges.needs(privileges.MOUNTS)]
 CODENAMES = {"11": "bullseye", "12": "bookworm", "13": "trixie"}
 COMMIT_0_5_0 = "ff4c47e5"
-INSTALL_PAGE = "docs/operate/install.md"
+INSTALL_PAGE = "docs/reference/install.md"
 DISK = {"persistence": {"id": "rows"}, "volume": {"container_path": "data", "mode": "RW"}}
 VOLUME = messages.scalar("disk", 16, role="dev", allocation_info={"role": "dev"}, disk=DISK)
 ROWS = "var/lib/mesos/volumes/roles/dev/rows/table"
@@ -276,7 +276,7 @@ def test_the_image_runs_the_example_of_the_manual(release, build, network):
     assert_has_notices(image, static_openssl=True)
     with machines.boot("agent1", [release], systemd=True) as machine:
         machine.run(f"systemctl start docker; ln -s '{image}'")
-        assert "TASK_FINISHED" in machine.run(blocks("docs/operate/daemons-in-containers.md", "sh"), 600)
+        assert "TASK_FINISHED" in machine.run(blocks("docs/guides/daemons-in-containers.md", "sh"), 600)
         assert running_commits(machine) == [build["commit"]] * 2
 
 

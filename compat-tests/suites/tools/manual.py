@@ -100,7 +100,7 @@ def test_five_fresh_machines_become_a_cluster_that_is_mended_upgraded_and_locked
     hosts = [boot(name, system) for name in NAMES]
     for host in hosts:
         host.give(packages[".deb"])
-    for page in ("operate/install", "operate/high-availability", "operate/backup", "migration"):
+    for page in ("reference/install", "operate/high-availability", "guides/backup", "migration"):
         list(follow(f"docs/{page}.md", hosts, but="back"))
         hosts[0].run("until [ $(curl -sL master1:5050/slaves | grep -o '.active.:true' | wc -l) = 2 ]; do sleep 0.5; done")
     hosts[0].run("cd /usr/share; zgrep -q work_dir man/man8/mesos-agent.8.gz; test -s man/man1/mesos.1.gz\n"
@@ -118,7 +118,7 @@ def test_five_fresh_machines_become_a_cluster_that_is_mended_upgraded_and_locked
 
 def share_and_maintain(host):
     """The guides that follow the locking, with the changes that their text asks for. Both agents are in the rack r1."""
-    sharing, maintenance = (dict(blocks(f"docs/operate/{page}.md")) for page in ("sharing", "maintenance"))
+    sharing, maintenance = (dict(blocks(f"docs/reference/{page}.md")) for page in ("sharing", "drains"))
 
     def states():
         return [one["state"] for one in json.loads(host.run("mesos agent list -o json"))]
@@ -147,7 +147,7 @@ def test_a_task_outlives_the_container_of_its_agent(packages, boot):
     host = boot("agent1")
     host.give(packages[".tar"])
     host.run("dockerd --bridge=none --iptables=false --ip6tables=false &>/var/log/units &\nuntil docker info &>/dev/null; do sleep 0.5; done")
-    host.run("".join(script for _, script in blocks("docs/operate/daemons-in-containers.md")))
+    host.run("".join(script for _, script in blocks("docs/guides/daemons-in-containers.md")))
 
 
 #: The files of a package of Apache Mesos that matter here.
@@ -238,7 +238,7 @@ def test_the_version_names_this_build_where_no_parser_reads(program):
 
 
 def test_preflight_and_the_manual_name_what_stands_in_the_way_back(tmp_path):
-    assert re.search(r"`--log_format` .* Since Mesos in Rust 0\.1\.", (REPOSITORY / "docs/operate/flags.md").read_text())
+    assert re.search(r"`--log_format` .* Since Mesos in Rust 0\.1\.", (REPOSITORY / "docs/reference/flags.md").read_text())
     (tmp_path / "resources").write_text("cpus:1", encoding="utf-16")
     flags = ["--master=127.0.0.1:1", f"--work_dir={tmp_path}", "--log_format=json", f"--resources=file://{tmp_path}/resources"]
     said = subprocess.run([BIN_DIR / "mesos-preflight", "agent", *flags], env={"MESOS_MAX_CONCURRENT_LAUNCHES": "1"}, capture_output=True, text=True)

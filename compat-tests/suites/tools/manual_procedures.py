@@ -35,7 +35,7 @@ def wait_states(mesos, expected):
 
 def test_a_drained_agent_keeps_its_id_across_a_reboot_and_runs_tasks_again(master, agent, mesos):  # noqa: F811
     first = agent.registered_with_master()
-    (procedure,) = blocks("operate/maintenance.md", "sh reboot")
+    (procedure,) = blocks("reference/drains.md", "sh reboot")
     drain, undrain = re.split("# Reboot.*", procedure)
     run(mesos, drain).check_returncode()
     agent.stop()
@@ -75,8 +75,8 @@ def test_a_drained_agent_shrinks_and_keeps_its_id(master, agent, mesos):  # noqa
 def test_the_task_file_runs_a_healthy_web_server_until_ctrl_c(master, daemons, mesos, tmp_path):  # noqa: F811
     port = free_port()
     host = daemons(OurAgent(master.address, {"resources": f"cpus:1;mem:256;ports:[{port}-{port}]"})).start()
-    (task,) = blocks("frameworks/services.md", "json")
-    (command,) = blocks("frameworks/services.md", "sh task")
+    (task,) = blocks("reference/run.md", "json")
+    (command,) = blocks("reference/run.md", "sh task")
     (tmp_path / "task.json").write_text(task.replace("31000", str(port)))
 
     def is_healthy():
@@ -102,7 +102,7 @@ def test_the_commands_for_troubleshooting_run(master, agent, mesos):  # noqa: F8
     batch.wait(["web.1"])
     eventually(lambda: mesos.json("task list --state failed"), 60, interval=0.1)
     output = ""
-    for line in "".join(blocks("operate/troubleshooting.md", "console")).splitlines():
+    for line in "".join(blocks("runbooks/README.md", "console")).splitlines():
         done = run(mesos, line)
         # The test machine's own disk may be full, which the doctor reports.
         assert done.returncode in ((0, 1, 2) if line.startswith("mesos doctor") else (0,)), (line, done.stderr)
@@ -119,7 +119,7 @@ ZOOKEEPER_UNIT = "ExecStart=/usr/sbin/runuser -u zookeeper -- /usr/share/zookeep
 @long
 @pytest.mark.skipif(bool(why_not() or missing()), reason=str(why_not() or missing()))
 def test_three_machines_become_a_zookeeper_ensemble():
-    configure, check = blocks("operate/zookeeper.md", "sh all")
+    configure, check = blocks("guides/zookeeper.md", "sh all")
     names = "".join(f"{ADDRESSES[name]} zk{name[-1]} {name}\n" for name in NAMES[:3])
     with own_network(), contextlib.ExitStack() as stack:
         hosts = []

@@ -12,6 +12,7 @@ from harness.messages import message_class
 
 pytestmark = pytest.mark.ours_only("the manual is ours")
 README = REPOSITORY / "README.md"
+SUMMARY = REPOSITORY / "docs/SUMMARY.md"
 DOCS = sorted((REPOSITORY / "docs").rglob("*.md"))
 PAGES = [README, *(REPOSITORY / name for name in ("ARCHITECTURE.md", "CHANGELOG.md", "compat-tests/kit/README.md", "src/simulator/README.md")), *DOCS]
 PROGRAMS = [
@@ -65,10 +66,9 @@ def test_links_lead_to_existing_files_and_headings():
     assert broken == []
 
 
-def test_every_page_is_at_most_two_links_from_the_readme():
-    first = {target for target, _ in links(README)}
-    second = {target for page in first if page.suffix == ".md" for target, _ in links(page)}
-    assert [page for page in DOCS if not {page, page.parent} & (first | second)] == []
+def test_the_contents_list_every_page_once():
+    listed = [target for target, _ in links(SUMMARY)]
+    assert sorted([SUMMARY, *listed]) == DOCS
 
 
 @pytest.mark.parametrize("question, answer", [
@@ -176,7 +176,7 @@ def test_the_help_of_the_conformance_kit_uses_the_usual_terms():
 @pytest.mark.needs("mesos-master", "mesos-agent")
 def test_the_page_of_flags_is_current():
     generated = subprocess.check_output([REPOSITORY / "scripts/packaging/reference.py", BIN_DIR, "--markdown"], text=True)
-    assert generated == (REPOSITORY / "docs/operate/flags.md").read_text(), "regenerate it: see docs/contributing.md"
+    assert generated == (REPOSITORY / "docs/reference/flags.md").read_text(), "regenerate it: see docs/contributing.md"
 
 
 def test_the_page_of_acls_is_current_and_has_every_list_with_its_object_key():

@@ -215,7 +215,7 @@ def test_the_command_of_the_manuals_unit_runs_without_a_login_environment(cluste
     service, (node,) = cluster_with(1)
     node.agent.directory.chmod(0o755)
     (tmp_path / "zk").write_text(node.master.address + "\n")
-    (unit,) = blocks("frameworks/services.md", "ini")
+    (unit,) = blocks("reference/run.md", "ini")
     line = re.findall("ExecStart=/usr/bin/mesos (.*)", unit.replace("\\\n", ""))[0]
     line = line.replace("/etc/mesos", str(tmp_path)).replace("$$PORT", "--bind 127.0.0.1 $PORT")
     service.mesos.environment = {"PATH": service.mesos.environment["PATH"]}

@@ -26,7 +26,7 @@ def mesos(master, tmp_path):  # noqa: F811
 @pytest.fixture
 def follow(master, mesos, tmp_path):  # noqa: F811
     def run_blocks(page, *labels):
-        script = "".join(block for label in labels for block in blocks(f"operate/{page}.md", f"sh {label}"))
+        script = "".join(block for label in labels for block in blocks(f"{page}.md", f"sh {label}"))
         done = run(mesos, re.sub(r"(127\.0\.0\.1|master1):5050", master.address, script).replace("/var/lib/mesos", str(tmp_path)))
         assert done.returncode == 0, done.stderr
         return done.stdout
@@ -35,10 +35,10 @@ def follow(master, mesos, tmp_path):  # noqa: F811
 
 
 def test_the_checks_of_the_requirements_show_ports_descriptors_and_disk(agent, follow):  # noqa: F811
-    assert follow("requirements", "ports") == f"{agent.address} is reachable\n"
-    found = dict(line.split() for line in follow("requirements", "descriptors").splitlines())
+    assert follow("reference/requirements", "ports") == f"{agent.address} is reachable\n"
+    found = dict(line.split() for line in follow("reference/requirements", "descriptors").splitlines())
     assert 0 < float(found["process_open_fds"]) < float(found["process_max_fds"]) == min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], 1 << 20)
-    assert "100+0 records out" in follow("requirements", "disk")
+    assert "100+0 records out" in follow("reference/requirements", "disk")
 
 
 def offered_cpus(scheduler):
@@ -47,16 +47,16 @@ def offered_cpus(scheduler):
 
 def test_two_teams_are_offered_what_their_quota_allows(master, agents, schedulers, follow):  # noqa: F811
     agents(cpus=8, mem=8192)
-    assert "batch" in follow("sharing", "weights", "quota")
+    assert "batch" in follow("reference/sharing", "weights", "quota")
     assert [(one["role"], one["weight"]) for one in http.get_json(master.address, "/weights")] == [("web", 3)]
     assert offered_cpus(schedulers(name="web", roles=["web"], capabilities=MULTI).subscribe()) == 4
 
 
 def test_a_volume_is_created_on_a_reservation_and_both_are_released(master, agent, follow):  # noqa: F811
     volume = agent.work_dir / "volumes/roles/db/pg-data"
-    follow("sharing", "reserve", "volume")
+    follow("reference/sharing", "reserve", "volume")
     eventually(volume.exists, 60, "the agent creates the volume")
-    follow("sharing", "release")
+    follow("reference/sharing", "release")
     eventually(lambda: not volume.exists() and not agent.state()["reserved_resources"], 60, "the agent releases both")
 
 
@@ -74,10 +74,10 @@ def test_a_rack_is_drained_and_returns_with_its_ids_while_another_keeps_its_task
     rack.append(start("node2", "r1"))
     start("node3", "r2")
     before = states()
-    assert "moves" in follow("maintenance", "announce", "prepare")
+    assert "moves" in follow("reference/drains", "announce", "prepare")
     batch.start("stays", "sleep 600")
     with ThreadPoolExecutor() as pool:  # The framework must acknowledge the kill meanwhile.
-        drained = pool.submit(follow, "maintenance", "drain")
+        drained = pool.submit(follow, "reference/drains", "drain")
         assert batch.wait(["moves"])[0]["state"] == "TASK_KILLED"
         drained.result()
     for one in rack:
@@ -85,6 +85,6 @@ def test_a_rack_is_drained_and_returns_with_its_ids_while_another_keeps_its_task
         one.start(wait=False)
         eventually(lambda one=one: "Re-registered with master" in one.log(), 60, "the agent is back")
     assert sorted(states().values()) == ["active", "drained", "drained"]
-    follow("maintenance", "finish")
+    follow("reference/drains", "finish")
     assert (states(), batch.states("stays")[-1]) == (before, "TASK_RUNNING")
     assert http.get_json(master.address, "/maintenance/schedule") == {}
