@@ -16,6 +16,13 @@ def blocks(page: str, language: str) -> list[str]:
     return found
 
 
+def printed(mesos: Mesos, script: str, status: int = 0) -> str:
+    """Runs commands, and returns both of their streams in the order that a reader sees."""
+    done = run(mesos, f"exec 2>&1\n{script}")
+    assert done.returncode == status, (script, done.returncode, done.stdout)
+    return done.stdout
+
+
 @pytest.fixture
 def master(daemons: Callable[[OurMaster], OurMaster]) -> OurMaster:
     return daemons(OurMaster(flags={"registry": "in_memory", "allocation_interval": "50ms"})).start()
