@@ -36,6 +36,40 @@ USUAL_TERMS = {
 }
 #: The same, for words that programs still print because scripts match them.
 USUAL_TERMS_IN_PAGES = {"this build": "Mesos in Rust", "similar tasks?": "tasks of one service", "messages? in doubt": "unconfirmed messages"}
+#: Pages that the messages, help texts, headers and packages of any release name, with the text that
+#: their readers come for. Installed programs keep naming these paths, so never remove an entry.
+RELEASED_PAGES = {
+    "compatibility.md": ["# Not supported"],
+    "differences.md": ["# All differences"],
+    "forks.md": ["clusterd", "# Private protobuf fields"],
+    "frameworks/api.md": ["# Calls"],
+    "frameworks/cpp.md": ["scheduler.hpp"],
+    "frameworks/rust.md": ["mesos-sdk"],
+    "migration.md": ["# Rollback", "```sh back"],
+    "operate/acls.md": ["run_tasks"],
+    "operate/agents.md": ["# Re-add with a new ID"],
+    "operate/fleet-playbook.md": ["mesos_package", "mesos_rollback_package"],
+    "operate/hidden-volumes.md": ["# Repair"],
+    "operate/high-availability.md": [
+        "# From one master to three",
+        "# Several masters with a quorum of 1",
+        "another cluster",
+    ],
+    "operate/logs.md": ["# Audit file"],
+    "operate/security.md": ["# Guards that can be switched off"],
+    "operate/tls-and-acls.md": ["LIBPROCESS_SSL_ENABLED"],
+    "plugins.md": ["# The contract"],
+    "plugins/allocation.md": ["allocation_policy.proto"],
+    "plugins/authentication.md": ["http_authenticator.proto", "CRAM-MD5"],
+    "plugins/authorization.md": ["authorizer.proto"],
+    "plugins/hooks.md": ["agent_hook.proto"],
+    "plugins/isolators.md": ["isolator.proto"],
+    "plugins/loggers.md": ["container_logger.proto"],
+    "plugins/master-hooks.md": ["master_hook.proto"],
+    "plugins/oversubscription.md": ["resource_estimator.proto", "qos_controller.proto"],
+    "plugins/secrets.md": ["secret_resolver.proto", "mesos_VaultSecretResolver"],
+    "plugins/testing.md": ["mesos plugin test"],
+}
 
 
 def links(page):
@@ -93,6 +127,28 @@ def test_the_readme_names_the_release():
 def test_pages_that_programs_and_scripts_name_exist():
     found = subprocess.check_output(["git", "grep", "-ohIE", r"\bdocs/[a-z/-]+\.md", "src", "scripts"], cwd=REPOSITORY, text=True)
     assert [name for name in set(found.split()) if not (REPOSITORY / name).exists()] == []
+
+
+def test_pages_that_released_programs_name_keep_their_subject():
+    for page, subjects in RELEASED_PAGES.items():
+        text = (REPOSITORY / "docs" / page).read_text()
+        assert [subject for subject in subjects if subject not in text] == [], page
+
+
+def expand_braces(path):
+    found = re.fullmatch(r"(.*?)\{(.*?)\}(.*)", path)
+    if not found:
+        return [path]
+    before, choices, after = found.groups()
+    return [before + one + rest for one in choices.split(",") for rest in expand_braces(after)]
+
+
+def test_our_files_in_the_map_of_the_upstream_source_exist():
+    page = (REPOSITORY / "docs/internals/upstream-map.md").read_text()
+    ours = " ".join(re.findall(r"([^|]*)\|$", page, re.M))
+    named = [path for form in re.findall("`(.*?)`", ours) for path in expand_braces(form)]
+    assert named
+    assert [path for path in named if not (REPOSITORY / "src" / path).exists()] == []
 
 
 def test_source_files_named_for_contributors_exist():
