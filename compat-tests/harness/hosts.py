@@ -21,6 +21,10 @@ ADDRESSES = {name: f"{GATEWAY}{number}" for number, name in enumerate(FLEET)}
 HOSTS = {"localhost": "127.0.0.1", "zk1 zk2 zk3": GATEWAY, **ADDRESSES}
 ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/srv", "DEBIAN_FRONTEND": "noninteractive"}
 SYSTEMCTL = r"""#!/bin/bash
+if [[ "$1 $2" == 'disable --now' ]]; then
+  for name in "${@:3}"; do "$0" stop "$name" 2>/dev/null; done
+  exit 0
+fi
 unit=$(readlink -f "/lib/systemd/system/${*: -1}.service") && pid=/run/${unit##*/}.pid
 if [[ $1 == show ]]; then
   if [[ -e $pid ]] && kill -0 "$(<"$pid")" 2>/dev/null; then echo "MainPID=$(<"$pid")"; else echo MainPID=0; fi

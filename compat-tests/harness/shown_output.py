@@ -28,6 +28,8 @@ VARYING = {
     r"(?<=[\w>])(?<!mem)(?<!disk):\d{4,5}\b": ":<port>",
     rf"(?<![\w.]){SPAN}(?: ?{SPAN})*\b": "<duration>",
 }
+#: For `varying`: our release number.
+RELEASE = r"(?<=Rust )\d+\.\d+\.\d+"
 
 
 @dataclasses.dataclass
@@ -121,6 +123,12 @@ def step(page: str, label: str) -> Step:
     found = [one for one in steps(page) if one.label == label]
     assert len(found) == 1, f"{page} has {len(found)} blocks `sh {label}`"
     return found[0]
+
+
+def without_run_progress(printed: str) -> str:
+    """Removes what `mesos run` prints only if an offer or a launch takes several seconds."""
+    progress = r"Waiting for (an offer|\S+ to start|the master).*\n|No suitable offer.*\n(  .*\n)*"
+    return re.sub(f"(?m)^({progress})", "", printed)
 
 
 def comparable_lines(text: str, varying: list[str], optional: list[str]) -> list[str]:
