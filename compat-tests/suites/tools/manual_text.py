@@ -173,8 +173,9 @@ def test_written_pages_do_not_copy_the_jargon_of_messages():
     assert {str(page): found for page in written if (found := unusual_terms(page.read_text(), USUAL_TERMS_IN_PAGES))} == {}
 
 
-def test_only_the_changelog_describes_old_releases():
-    assert [page for page in DOCS if re.search(r"(?i)\breleases? (before |up to )?0\.[1-4]\b", page.read_text())] == []
+def test_only_the_changelog_and_the_upgrade_pages_describe_old_releases():
+    pages = [page for page in DOCS if page.name not in ("upgrade.md", "earlier-releases.md")]
+    assert [page for page in pages if re.search(r"(?i)\breleases? (before |up to )?0\.[1-4]\b", page.read_text())] == []
 
 
 @pytest.mark.needs(*PROGRAMS)
