@@ -143,7 +143,9 @@ def render(entry: Entry) -> str:
     items = "\n".join(f"* {fact}" for fact in facts(entry))
     words = WORDS[entry.daemon] | {"DAEMON": entry.daemon, "EVENTS": code(types("mesos.v1.master.Event"))}
     words |= {"ALSO": code(entry.also)} if entry.also else {}
-    return re.sub(r"<([A-Z]+)>", lambda word: words[word[1]], f"### {entry.name}\n\n{text}\n\n{items}\n\n```sh\n{example(entry)}\n```")
+    # Markdown would print /__processes__ in bold, without its underscores.
+    title = entry.name.replace("__", r"\_\_")
+    return re.sub(r"<([A-Z]+)>", lambda word: words[word[1]], f"### {title}\n\n{text}\n\n{items}\n\n```sh\n{example(entry)}\n```")
 
 
 def link(entry: Entry) -> str:

@@ -47,7 +47,8 @@ class Entry:
 
 
 def entries(page: str) -> list[Entry]:
-    sections = [section.split("\n### ") for section in (DIRECTORY / f"{page}.md").read_text().split("\n## ")[1:]]
+    source = (DIRECTORY / f"{page}.md").read_text().replace(r"\_", "_")
+    sections = [section.split("\n### ") for section in source.split("\n## ")[1:]]
     return [Entry(title.strip(), *text.split("\n", 1)) for title, *texts in sections for text in texts]
 
 
