@@ -245,11 +245,7 @@ class Proxy:
         except OSError:
             pass
         for s in (a, b):
-            try:
-                s.shutdown(socket.SHUT_RDWR)  # Wakes the other thread, which reads from it.
-            except OSError:
-                pass
-            s.close()
+            wake_and_close(s)
 
     def cut(self):
         """From now on nothing passes; connections stay open."""
@@ -258,12 +254,22 @@ class Proxy:
     def heal(self):
         """What was cut is closed; new connections pass."""
         for s in self.open:
-            s.close()
+            wake_and_close(s)
         self.open, self.silent = [], False
 
     def close(self):
-        self.listener.close()
+        wake_and_close(self.listener)
         self.heal()
+
+
+def wake_and_close(s: socket.socket) -> None:
+    """close() alone leaves other threads blocked on the descriptor. After a signal, the kernel
+    restarts their call, on whichever socket of a later test has that number by then."""
+    try:
+        s.shutdown(socket.SHUT_RDWR)
+    except OSError:
+        pass
+    s.close()
 
 
 def nodes(client, path="/mesos"):
