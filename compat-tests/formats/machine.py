@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -223,12 +224,24 @@ class Machine:
         archive.with_name(archive.name.replace(".tar.gz", ".json")).write_text(f"{{\n{lines}\n}}\n")
 
 
+def reset_age(tar: tarfile.TarFile, directory: pathlib.Path) -> None:
+    """Dates the extracted files as if the sample had just been made.
+
+    Agents remove old sandboxes and partial downloads, so a test would otherwise depend on the date.
+    """
+    age = time.time() - max(entry.mtime for entry in tar)
+    for entry in tar:
+        modified = entry.mtime + age
+        os.utime(directory / entry.name, (modified, modified), follow_symlinks=False)
+
+
 def unpack(archive: pathlib.Path, rebooted: bool = False, disk: pathlib.Path | None = None) -> tuple[Machine, dict[str, Any]]:
     """A machine with the files of a sample, and the sample's manifest. `rebooted`: the machine was started anew since."""
     about = json.loads(archive.with_name(archive.name.replace(".tar.gz", ".json")).read_text())
     machine = Machine(about["flags"], 2 if rebooted else 1, disk)
     with tarfile.open(archive) as tar:
         tar.extractall(machine.directory, **tar_filter("fully_trusted"), numeric_owner=True)
+        reset_age(tar, machine.directory)
         for entry in tar:
             for header, value in entry.pax_headers.items():
                 if header.startswith(ATTRIBUTE):
