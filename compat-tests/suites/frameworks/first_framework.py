@@ -12,8 +12,11 @@ from harness.cli import Mesos
 from harness.cluster import BIN_DIR, REPOSITORY
 from harness.local_cluster import local, temporary  # noqa: F401
 from harness.long import long
+from harness.procedures import printed
+from harness.shown_output import step
 
 pytestmark = [*bindings.installed, pytest.mark.needs("mesos", "mesos-local"), pytest.mark.ours_only("the manual is ours")]
+PAGE = "frameworks/first-framework.md"
 
 
 def block(name):
@@ -38,7 +41,10 @@ def test_the_example_runs_its_task(local, clone, tmp_path, language):  # noqa: F
     done = subprocess.run(["bash", "-ec", script], cwd=clone, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=1800)
     assert done.returncode == 0, done.stdout + done.stderr
     assert re.findall(r"TASK_\w+", done.stdout) == ["TASK_STARTING", "TASK_RUNNING", "TASK_FINISHED"]
-    assert "hello\n" in Mesos(tmp_path, cluster.address)(f"task logs hello-{language}")
+    step(PAGE, language).check(done.stdout)
+
+    logs = step(PAGE, "check")
+    logs.check(printed(Mesos(tmp_path, cluster.address), logs.script.replace("python", language)))
 
 
 @long

@@ -12,6 +12,7 @@ from harness.long import long
 from harness.module_agent import library
 from harness.own_cluster import OwnCluster
 from harness.plugins import Plugin, modules, write_atomically
+from harness.shown_output import step
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.waiting import eventually
@@ -84,7 +85,7 @@ def fail(plugin, agent, method, behavior, error):
 
 
 def test_the_example_of_the_manual_runs_as_written(site, tmp_path):
-    page = (REPOSITORY / "docs/plugins.md").read_text()
+    page = (REPOSITORY / "docs/plugins/first-plug-in.md").read_text()
     blocks = dict(re.findall(r"(?ms)^```(\w+)\n(.*?)^```", page))
     assert len(blocks["python"].splitlines()) < 40
     subprocess.run([REPOSITORY / "scripts/packaging/bindings", tmp_path], check=True)
@@ -98,7 +99,13 @@ def test_the_example_of_the_manual_runs_as_written(site, tmp_path):
     environment = {"PATH": f"{os.path.dirname(sys.executable)}:{os.environ['PATH']}"}
     subprocess.run(["sh", "-ec", here(blocks["console"])], env=environment, check=True)
     flags = dict(re.findall(r"--(\w+)=(\S+)", here(re.search("Start the agent with `(.*?)`", page)[1])))
-    site(environment=environment, **flags).wait_revocable_cpus(2)
+    cluster = site(environment=environment, **flags)
+    cluster.wait_revocable_cpus(2)
+
+    metrics = step("plugins/first-plug-in.md", "check")
+    script = metrics.script.replace("localhost:5051", cluster.agent.address)
+    # jq 1.7 and later print 1.0 as they read it.
+    metrics.check(lambda: subprocess.getoutput(script).replace(".0", ""))
 
 
 @long

@@ -14,6 +14,7 @@ from harness.cluster import BIN_DIR, REPOSITORY, plain_environment, scratch
 from harness.long import long
 from harness.plugin_command import PATIENT, REFUSED, blocks, checks, command, report, run
 from harness.plugins import CONTRACT, Plugin, is_running
+from harness.shown_output import step
 
 pytestmark = [pytest.mark.ours_only("Apache Mesos has no plug-in programs"), pytest.mark.needs("mesos", "mesos-plugin", "mesos-strict-priority")]
 # The isolators here keep their state in their own directory, and other tests run agents.
@@ -114,7 +115,8 @@ def test_the_registry_example_passes(tmp_path):
 
 
 def test_the_estimator_example_passes(tmp_path):
-    output = run_example(tmp_path, "plugins.md", "spare", blocks("plugins/testing.md", "console")[0])
+    test = step("plugins/first-plug-in.md", "test")
+    output = test.check(run_example(tmp_path, test.page, "spare", test.script))
     assert re.search(r"^ok +Estimate +\d+ ms  With 3 executors, the agent also offers: cpus\{REV\}:7$", output, re.M), output
     assert output.endswith("\nPassed: 0 failures, 0 warnings\n")
 
@@ -154,7 +156,7 @@ def test_the_authorizers_example_response_passes(tmp_path):
 def test_no_page_has_an_example_program_without_a_test():
     pages = [str(page.relative_to(REPOSITORY / "docs")) for page in (REPOSITORY / "docs").glob("plugins*/*.md")]
     examples = [page for page in ["plugins.md", *sorted(pages)] for _ in blocks(page, "(?:python|go|rust)")]
-    assert examples == ["plugins.md", "plugins/go.md", "plugins/master-hooks.md"]
+    assert examples == ["plugins/first-plug-in.md", "plugins/go.md", "plugins/master-hooks.md"]
 
 
 def test_every_method_of_every_kind_is_called_and_nothing_is_left(tmp_path, temporary):

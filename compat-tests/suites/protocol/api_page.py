@@ -1,4 +1,4 @@
-"""docs/frameworks/api.md, word for word: its programs run, its calls are taken, its errors can be had, its tables are whole."""
+"""docs/frameworks/api.md and http.md: their programs, calls, errors and tables are right."""
 
 import json
 import os
@@ -9,16 +9,18 @@ import sys
 from harness import http
 from harness.cluster import REPOSITORY
 from harness.messages import message_class, scalar
+from harness.shown_output import step
 from harness.v1_scheduler import PATH, V1Scheduler, uuid_text
 from harness.v1_tasks import shown, task
 from harness.waiting import eventually
 
 ANY_MASTER = True
 PAGE = (REPOSITORY / "docs/frameworks/api.md").read_text()
+GUIDE = (REPOSITORY / "docs/frameworks/http.md").read_text()
 
 
 def program(language):
-    return "".join(re.findall(rf"^```{language}\n(.*?)^```", PAGE, re.M | re.S))
+    return "".join(re.findall(rf"^```{language}\n(.*?)^```", GUIDE, re.M | re.S))
 
 
 def table(head):
@@ -40,6 +42,9 @@ def test_python_runs_commands_and_tells_a_failure(cluster, tmp_path):
     done = subprocess.run(command, capture_output=True, text=True, timeout=90)
     assert (done.returncode, done.stderr, (tmp_path / "out").read_text()) == (1, "", "é\n")
     assert "task-0 TASK_FINISHED" in done.stdout and "task-1 TASK_FAILED Command exited with status 7" in done.stdout
+
+    first_task = "".join(re.findall("task-0 .*\n", done.stdout))
+    step("frameworks/http.md", "run").check(first_task)
 
 
 def test_the_tables_have_all_calls_events_and_states_of_the_schema():

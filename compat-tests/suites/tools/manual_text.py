@@ -15,6 +15,11 @@ README = REPOSITORY / "README.md"
 SUMMARY = REPOSITORY / "docs/SUMMARY.md"
 DOCS = sorted((REPOSITORY / "docs").rglob("*.md"))
 PAGES = [README, *(REPOSITORY / name for name in ("ARCHITECTURE.md", "CHANGELOG.md", "compat-tests/kit/README.md", "src/simulator/README.md")), *DOCS]
+PATH_TO_MIGRATION = {README} | {
+    REPOSITORY / f"docs/{name}.md"
+    for name in ("guides/install", "operate/tls-and-acls", "migration", "guides/roll-back")
+}
+GUIDES = PATH_TO_MIGRATION | set(REPOSITORY.glob("docs/guides/*.md"))
 PROGRAMS = [
     "mesos", "mesos-master", "mesos-agent", "mesos-local", "mesos-execute", "mesos-log", "mesos-migrate", "mesos-preflight", "mesos-executor",
     "mesos-plugin", "mesos-default-executor", "mesos-docker-executor", "mesos-containerizer", "mesos-io-switchboard", "mesos-logrotate-logger",
@@ -118,6 +123,21 @@ def test_the_readme_links_to_the_answer(question, answer):
     text = (REPOSITORY / path).read_text()
     sections = {anchor_of(section.partition("\n")[0]): section for section in text.split("\n## ")}
     assert answer in (sections[anchor] if anchor else text)
+
+
+def words(page):
+    """Commands count. Shown output, the targets of links and punctuation do not."""
+    text = re.sub(r"(?ms)^ *```text.*?^ *```|^ *```[^\n]*|\]\([^)]*\)", "", page.read_text())
+    return sum(bool(re.search(r"\w", word)) for word in text.split())
+
+
+@pytest.mark.parametrize("pages, budget", [
+    pytest.param(PATH_TO_MIGRATION, 5_000, id="to-a-migrated-cluster"),
+    pytest.param(GUIDES, 15_000, id="all"),
+])
+def test_the_guides_keep_to_their_word_budget(pages, budget):
+    counts = {page.name: words(page) for page in pages}
+    assert sum(counts.values()) <= budget, f"move facts to the reference: {counts}"
 
 
 def test_the_readme_names_the_release():
@@ -234,6 +254,14 @@ def test_the_help_of_the_conformance_kit_uses_the_usual_terms():
 def test_the_page_of_flags_is_current():
     generated = subprocess.check_output([REPOSITORY / "scripts/packaging/reference.py", BIN_DIR, "--markdown"], text=True)
     assert generated == (REPOSITORY / "docs/reference/flags.md").read_text(), "regenerate it: see docs/contributing.md"
+
+
+@pytest.mark.needs("mesos", "mesos-migrate", "mesos-plugin")
+def test_the_page_of_commands_is_current():
+    script = REPOSITORY / "scripts/packaging/command_reference.py"
+    generated = subprocess.check_output([script, BIN_DIR], text=True)
+    page = (REPOSITORY / "docs/reference/commands.md").read_text()
+    assert generated == page, "regenerate it: see docs/contributing.md"
 
 
 def test_the_page_of_acls_is_current_and_has_every_list_with_its_object_key():
