@@ -15,6 +15,7 @@
 
 pub mod core;
 mod flags;
+mod home;
 mod kill;
 pub mod plan;
 pub mod shell;

@@ -25,7 +25,7 @@ use stout::flags::{LoggingFlags, LoggingLevel, Outcome, Source, StandardFlags};
 use crate::log::{self, Severity};
 use crate::{environment, error, info, warning};
 
-pub use archive::without_options;
+pub use archive::{is_archive, without_options};
 pub use uri::{basename, is_net};
 
 stout::flag_groups! {

@@ -27,6 +27,7 @@ pub mod fetcher;
 pub mod log;
 pub mod logrotate;
 pub mod machine;
+pub mod mesos_run;
 pub mod net;
 pub mod orphans;
 pub mod process_tree;

@@ -15,17 +15,24 @@
 
 mod arguments;
 mod backoff;
+mod constraints;
+mod input;
 mod job;
 mod messages;
 mod placement;
 mod progress;
+mod pulls;
+mod room;
 mod scheduler;
 mod service;
+mod service_log;
 mod session;
 mod signals;
 mod streams;
 mod takeover;
 mod template;
+mod uris;
+mod version;
 
 use std::time::{Duration, Instant};
 
@@ -50,6 +57,10 @@ pub async fn run(arguments: &Arguments, options: &Options) -> Result<u8, Failure
     }
     let words: Vec<_> = std::env::args_os().collect();
     arguments.validate(&words).map_err(Failure::new)?;
+    if Arguments::repeats_port(&words) {
+        note("Warning: a task gets one port, so only the last --port counts");
+    }
+
     let template = Template::new(arguments);
     let cluster = wait_for_master(options).await?;
     match arguments.replicas {

@@ -1,5 +1,5 @@
 //! Tells a task, in its `stderr`, what the guards change for it and how to switch them off.
-//! It also learns of persistent volumes that are not mounted.
+//! It also learns of persistent volumes that are not mounted, and of an image's ignored `USER`.
 
 use std::io::Write;
 use std::path::Path;
@@ -109,7 +109,25 @@ fn notes(agent: &Config, config: &ContainerConfig) -> Vec<String> {
     {
         notes.push("The container runs as the task's user with no-new-privileges (--docker_unprivileged on the agent)".to_owned());
     }
+    notes.extend(image_user_note(config));
     notes
+}
+
+/// People who come from `docker run` expect the image's `USER` to apply.
+fn image_user_note(config: &ContainerConfig) -> Option<String> {
+    let task = config.task_info.as_ref()?;
+    let image = config.docker.as_ref()?.manifest.as_ref()?.config.as_ref()?;
+    let user = image.user().split(':').next()?;
+    if !launch::mesos_run::has_launched(task) || ["", "0", "root"].contains(&user) {
+        return None;
+    }
+
+    runs_as_root(config).then(|| {
+        format!(
+            "The task runs as root, although its image has USER {user:?}. \
+             To change that, give 'mesos run' a --user that exists on the agent"
+        )
+    })
 }
 
 /// The owner of the sandbox is the container's user, also when a Docker image names it.

@@ -13,7 +13,7 @@ use proto::mesos::TaskInfo;
 use super::core::{CommandExecutor, Config, Effect, Input};
 use super::flags::{ExecutorFlags, TaskFlags};
 use super::plan::{self, TaskSettings};
-use super::spawn;
+use super::{home, spawn};
 use crate::checks::{Checks, Place, Report};
 use crate::helper::{self, ImageTask};
 use crate::net;
@@ -191,12 +191,18 @@ impl Shell<'_> {
     }
 
     fn launch(&mut self, task: &TaskInfo) -> Result<i32, String> {
-        let plan = plan::plan(task, self.flags, &self.settings, &self.variables).map_err(|error| error.0)?;
+        let mut plan = plan::plan(task, self.flags, &self.settings, &self.variables).map_err(|error| error.0)?;
         for name in &plan.overwritten {
             info!("Overwriting environment variable '{name}'");
         }
         if let (Some(user), true) = (&self.flags.user, self.flags.rootfs.is_some()) {
             spawn::give_sandbox_to(user)?;
+        }
+        if launch::mesos_run::has_launched(task)
+            && let Some(home) = home::set_default(&mut plan.launch_info)
+        {
+            // Command checks of a task without an image get the executor's variables.
+            self.variables.insert("HOME".to_owned(), home);
         }
         let user = self.flags.rootfs.as_ref().map(|_| helper::owner("."));
         let (pid, control) = spawn::spawn(self.flags, &plan.launch_info)?;

@@ -10,6 +10,11 @@ use crate::{info, warning};
 
 const TAR: [&str; 7] = [".tar", ".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz"];
 
+/// Whether [`extract`] unpacks a file with this name.
+pub fn is_archive(name: &str) -> bool {
+    TAR.iter().chain(&[".zip", ".gz"]).any(|ending| name.ends_with(ending))
+}
+
 /// Unpacks `source` into `directory` if its name says that it is packed; gives whether it does.
 pub fn extract(source: &str, directory: &str) -> Result<bool, String> {
     let failed = |why: String| format!("Failed to extract archive '{source}' to '{directory}': {why}");

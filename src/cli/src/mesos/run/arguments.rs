@@ -1,10 +1,14 @@
 //! The options of `mesos run`.
 
 use std::ffi::OsString;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use clap::{ArgGroup, value_parser};
 
+use super::constraints::Constraint;
+use super::room::Size;
+use super::uris;
 use crate::mesos::time;
 
 pub const EPILOGUE: &str = "\
@@ -18,9 +22,11 @@ Without --replicas, it prints the task's output and returns its exit status,
 or 125 if the task has none. Ctrl-C kills the task.
 
 With --replicas, Ctrl-C leaves the replicas running, and the same command
-takes them over again. 'mesos framework teardown NAME' ends them.";
+takes them over again. To change their options, add --update.
+'mesos framework teardown NAME' ends them.";
 
 pub const MAX_NAME_LENGTH: usize = 63;
+const MAX_GRACE_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 const HEALTH: &str = "Health check";
 
 #[derive(Clone, clap::Args)]
@@ -34,18 +40,39 @@ pub struct Arguments {
     /// Docker or OCI image to run in [default: the agent's file system]
     #[arg(long, value_parser = nonempty)]
     pub image: Option<String>,
+    /// Pass the words after -- to the image's entrypoint
+    #[arg(long, requires = "image")]
+    pub args: bool,
+    /// Ask the registry for a newer image at every launch
+    #[arg(long, requires = "image")]
+    pub pull: bool,
+    /// Download a file or archive into the sandbox. Can be repeated
+    #[arg(long, value_name = "URL", value_parser = uris::parse)]
+    pub uri: Vec<String>,
     /// Name of the task or service [default: the program's]
     #[arg(long, value_parser = name)]
     pub name: Option<String>,
     /// Keep this many copies running, up to 1000
     #[arg(long, value_name = "COUNT", requires = "name", value_parser = value_parser!(u16).range(1..=1000))]
     pub replicas: Option<u16>,
+    /// Replace replicas that have other options, one at a time
+    #[arg(long, requires = "replicas")]
+    pub update: bool,
     /// CPUs for each task
     #[arg(long, default_value = "0.1", value_parser = cpus)]
     pub cpus: f64,
     /// Memory for each task, in MB or with a unit such as 2GB
     #[arg(long, value_name = "SIZE", default_value = "128", value_parser = megabytes)]
     pub mem: f64,
+    /// GPUs for each task
+    #[arg(long, value_name = "COUNT", value_parser = value_parser!(u16).range(1..))]
+    pub gpus: Option<u16>,
+    /// Use only this agent, or those with this attribute. Can be repeated
+    #[arg(long, value_name = "HOST|NAME:VALUE", value_parser = Constraint::parse)]
+    pub on: Vec<Constraint>,
+    /// Time between SIGTERM and SIGKILL [default: the agent's]
+    #[arg(long, value_name = "DURATION", value_parser = grace_period)]
+    pub grace_period: Option<Duration>,
     /// Set a variable; NAME alone copies yours. Can be repeated
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = variable)]
     pub env: Vec<(String, String)>,
@@ -56,7 +83,7 @@ pub struct Arguments {
     #[arg(long, default_value = "*", value_parser = role)]
     pub role: String,
     /// User on the agent [default: your user name]
-    #[arg(long, value_parser = nonempty)]
+    #[arg(long, alias = "u", value_parser = nonempty)]
     pub user: Option<String>,
     /// Also print the task's states and the executor's log
     #[arg(long, conflicts_with = "replicas")]
@@ -104,7 +131,50 @@ impl Arguments {
                 "--port sets PORT and PORT0, so --env cannot. For a fixed port, use --port NUMBER",
             );
         }
+        if uris::have_same_name(&self.uri) {
+            return Err(
+                "Two --uri options have the same file name, so one would replace the other",
+            );
+        }
         Ok(())
+    }
+
+    /// Whether `--port` is given more than once in `words`, the whole command line.
+    pub fn repeats_port(words: &[OsString]) -> bool {
+        let options = words.iter().take_while(|word| *word != "--");
+        let names = options.filter_map(|word| word.to_str()?.split('=').next());
+        names
+            .filter(|name| ["--po", "--por", "--port"].contains(name))
+            .count()
+            > 1
+    }
+
+    pub fn size(&self) -> Size {
+        [self.cpus, self.mem, self.gpus.map_or(0.0, f64::from)]
+    }
+
+    /// The ports that satisfy `--port`.
+    pub fn ports(&self) -> RangeInclusive<u64> {
+        match self.port.flatten() {
+            Some(number) => number.into()..=number.into(),
+            None => 1..=u16::MAX.into(),
+        }
+    }
+
+    /// The program to execute, unless it is the image's entrypoint.
+    pub fn program(&self) -> Option<&str> {
+        let first = self.command.first()?;
+        let is_argument = self.args || self.image.is_some() && first.starts_with('-');
+        (!is_argument).then_some(first)
+    }
+
+    /// Whether the image has the tag `latest` or none, and no digest.
+    pub fn has_latest_image(&self) -> bool {
+        let name = self
+            .image
+            .as_ref()
+            .and_then(|image| image.rsplit('/').next());
+        name.is_some_and(|name| name.split_once(':').is_none_or(|(_, tag)| tag == "latest"))
     }
 }
 
@@ -185,6 +255,14 @@ fn path(text: &str) -> Result<String, &'static str> {
         return Err("expected a path such as /health");
     }
     Ok(text.to_owned())
+}
+
+fn grace_period(text: &str) -> Result<Duration, String> {
+    let duration = time::duration(text)?;
+    if duration > MAX_GRACE_PERIOD {
+        return Err("it must be at most 7 days".to_owned());
+    }
+    Ok(duration)
 }
 
 fn positive_duration(text: &str) -> Result<Duration, String> {

@@ -6,12 +6,12 @@ use mesos_sdk::v1::types::task_status::Reason;
 use mesos_sdk::v1::types::{TaskState, TaskStatus};
 use tokio::time::timeout;
 
-use super::scheduler::{Goal, Input, Phase, Report};
+use super::scheduler::{Goal, Input, Phase, Report, Start};
 use super::session::{Session, framework_info};
 use super::signals::Signals;
 use super::streams::Streams;
 use super::template::Template;
-use super::{Arguments, messages};
+use super::{Arguments, input, messages};
 use crate::exit_status;
 use crate::mesos::cluster::Cluster;
 use crate::mesos::output::note;
@@ -46,15 +46,13 @@ pub async fn run(
     template: Template,
 ) -> Result<u8, Failure> {
     let mut signals = Signals::new()?;
-    if std::fs::metadata("/dev/stdin").is_ok_and(|input| input.is_file() && input.len() > 0) {
-        note("Warning: the task does not receive standard input");
-    }
+    let has_warned = input::warn_if_present();
     // No service can have this name.
     let name = format!("run:{}", template.name);
     let framework = framework_info(&cluster, arguments, name, FAILOVER_TIMEOUT)?;
     let mut job = Job {
         arguments,
-        session: Session::start(cluster, framework, Goal::Once, template, Vec::new()).await?,
+        session: Session::start(cluster, framework, Goal::Once, template, Start::default()).await?,
         streams: Streams::new(arguments.verbose),
         has_started: false,
         is_framework_removed: false,
@@ -87,6 +85,11 @@ pub async fn run(
             "Warning: the master does not respond, so the task may still run. To end it: mesos framework teardown {}",
             job.session.framework_id
         ));
+    }
+
+    // The program that writes to the pipe may have been slow.
+    if !has_warned {
+        input::warn_if_present();
     }
     result
 }
@@ -122,9 +125,11 @@ impl Job<'_> {
 
     async fn kill(&mut self, signals: &mut Signals) {
         self.session.decide(Input::Interrupt);
+        let limit = KILL_TIMEOUT + self.arguments.grace_period.unwrap_or_default();
+
         // However this ends, the teardown follows.
         tokio::select! {
-            _ = timeout(KILL_TIMEOUT, self.follow()) => {}
+            _ = timeout(limit, self.follow()) => {}
             _ = signals.receive() => {}
         }
     }
@@ -150,7 +155,8 @@ impl Job<'_> {
                 self.streams.start(&self.session, &task);
                 self.status = status;
             }
-            Report::Surplus(_) | Report::Backoff(_) => {}
+            Report::StoredImage(task, cause) => note(&messages::stored_image(&task, &cause)),
+            _ => {}
         }
     }
 
@@ -200,13 +206,19 @@ impl Job<'_> {
                     status.task_id.value
                 ));
             }
-        } else if matches!(&self.arguments.command[..], [word] if word.contains(' ')) {
+        } else if matches!(&self.arguments.command[..], [word] if word.contains(' '))
+            && self.arguments.program().is_some()
+        {
             note(
                 "The command runs without a shell. For a script, use: mesos run -- sh -c 'SCRIPT'",
             );
+        } else if let Some(program) = self.arguments.program()
+            && self.streams.reports_missing(program)
+        {
+            note(&messages::missing_program(program, self.arguments));
         }
         if status.reason() == Reason::ContainerLimitationMemory {
-            note("To give the task more memory, use --mem");
+            note(messages::MORE_MEMORY);
             return OUT_OF_MEMORY;
         }
         code.unwrap_or(NO_STATUS)

@@ -100,9 +100,22 @@ async fn report_offers(
     sleep(QUIET_PERIOD).await;
     let received = match &*wait.borrow() {
         Some(Wait::Offer(Some(offer))) => format!("No offer fits; {}", describe(offer)),
+        _ if !template.options.on.is_empty() => {
+            "No such agent has made an offer; compare --on with 'mesos agent show'".to_owned()
+        }
         _ => "No offer has arrived".to_owned(),
     };
     note(&format!("Waiting for an offer of {template}. {received}"));
+    if let Some(Wait::Offer(Some(offer))) = &*wait.borrow()
+        && let Some(port) = template.options.port.flatten()
+        && !has_port(offer, port.into())
+    {
+        note(&format!(
+            "Port {port} is in use, or not among the ports in the agent's --resources. \
+             Use --port without a number, and listen on $PORT"
+        ));
+    }
+
     sleep(QUIET_PERIOD).await;
     let query = Query {
         framework,
@@ -121,6 +134,14 @@ async fn report_offers(
         }
         sleep(OFFER_INTERVAL).await;
     }
+}
+
+fn has_port(offer: &Offer, port: u64) -> bool {
+    let ports = offer.resources.iter().filter(|one| one.name == "ports");
+    ports
+        .flat_map(|one| &one.ranges)
+        .flat_map(|ranges| &ranges.range)
+        .any(|range| (range.begin..=range.end).contains(&port))
 }
 
 fn describe(offer: &Offer) -> String {

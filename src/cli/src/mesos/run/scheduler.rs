@@ -10,12 +10,16 @@
 //! * Every update is acknowledged, and may arrive twice. A task ID is never reused.
 //! * Every offer is answered, and offers are suppressed unless a task is missing.
 //! * An unreachable replica is replaced. If it returns, [`surplus`] decides which one to kill.
-//! * A single task is launched again only if the master reports that it never started.
+//! * [`update`] replaces the replicas that have other options.
+//! * A single task is launched again only if a status proves that it never started.
 
+mod confirmation;
+mod offers;
 mod surplus;
 mod tasks;
 #[cfg(test)]
 mod tests;
+mod update;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,10 +27,14 @@ use std::time::Duration;
 use mesos_sdk::v1::Event;
 use mesos_sdk::v1::types::{Offer, OfferId, TaskStatus};
 
-use self::surplus::Surplus;
+use self::confirmation::Confirmation;
 pub use self::tasks::{Phase, Task};
+pub use self::update::Update;
+use super::Arguments;
 use super::placement::{Launch, Placement};
-use super::template::{Template, port_of};
+use super::pulls::Pulls;
+use super::room::Agents;
+use super::template::Template;
 
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(15);
 
@@ -38,10 +46,23 @@ pub enum Goal {
     Stop,
 }
 
+/// What a process knows at its start.
+#[derive(Default)]
+pub struct Start {
+    /// Whether it takes over an existing service.
+    pub is_takeover: bool,
+    pub tasks: Vec<Task>,
+    /// The version of the tasks whose ID has none.
+    pub implicit_version: Option<String>,
+    pub update: Update,
+    /// How long an agent waits for a ping before it reregisters, if that is known.
+    pub agent_timeout: Option<Duration>,
+}
+
 pub enum Input {
     Event(Event),
-    /// The response to [`Effect::ListAgents`]: the IDs of those that are connected and not draining.
-    Agents(BTreeSet<String>),
+    /// The response to [`Effect::ListAgents`].
+    Agents(Agents),
     /// Kill the single task.
     Interrupt,
     Tick,
@@ -51,6 +72,8 @@ pub enum Input {
 pub enum Effect {
     Launch(Launch),
     Decline(Vec<OfferId>),
+    /// Other schedulers get these offers meanwhile.
+    DeclineUntilRevive(Vec<OfferId>),
     DeclineInverse(Vec<OfferId>),
     Acknowledge(Box<TaskStatus>),
     /// Without tasks, it asks for all that the master knows.
@@ -59,6 +82,10 @@ pub enum Effect {
     Revive,
     Suppress,
     ListAgents,
+    /// Adds the label that tells later processes of the failure.
+    RecordFailedUpdate {
+        wants_offers: bool,
+    },
     Report(Report),
 }
 
@@ -74,6 +101,19 @@ pub enum Report {
     /// It no longer counts. There is no status if its agent has been away for too long.
     Ended(Task, Option<Box<TaskStatus>>),
     Backoff(Duration),
+    /// It asked the registry and did not start, so another task will use the agent's store.
+    Relaunching(Task),
+    /// It runs a stored image, because its predecessor failed with this message.
+    StoredImage(Task, String),
+    /// With the number of old replicas.
+    UpdateStarted(usize),
+    /// It is being killed because it is old.
+    Replaced(Task),
+    /// This replica's agent is not active.
+    UpdateWaits(Task),
+    /// With the ID of the new replica that failed.
+    UpdateFailed(String),
+    UpdateComplete,
 }
 
 /// What keeps the goal from being reached.
@@ -88,7 +128,15 @@ pub struct Scheduler {
     goal: Goal,
     placement: Placement,
     tasks: BTreeMap<String, Task>,
-    surplus: Surplus,
+    confirmation: Confirmation,
+    update: Update,
+    implicit_version: Option<String>,
+    /// The agent of the last [`Report::UpdateWaits`].
+    awaited_agent: Option<String>,
+    agent_timeout: Option<Duration>,
+    /// The tasks of [`Report::Relaunching`] during an update, whose failure must not end it.
+    relaunched: BTreeSet<String>,
+    is_offered_gpus: bool,
     is_subscribed: bool,
     /// The framework subscribes with its role suppressed, and the SDK keeps that setting across subscriptions.
     wants_offers: bool,
@@ -99,16 +147,26 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
-    /// `inherited` are the tasks of an earlier process.
-    pub fn new(goal: Goal, template: Template, inherited: Vec<Task>, seed: u64) -> Self {
+    pub fn new(goal: Goal, template: Template, start: Start, seed: u64) -> Self {
+        let first_launches = match goal {
+            _ if start.is_takeover => 0,
+            Goal::Replicas(wanted) => wanted,
+            Goal::Once | Goal::Stop => 1,
+        };
+        let pulls = Pulls::new(&template.options, first_launches);
+        let tasks = start.tasks.into_iter().map(|task| (task.id.clone(), task));
+
         Self {
             goal,
-            placement: Placement::new(template, seed),
-            tasks: inherited
-                .into_iter()
-                .map(|task| (task.id.clone(), task))
-                .collect(),
-            surplus: Surplus::default(),
+            is_offered_gpus: template.options.gpus.is_some(),
+            placement: Placement::new(template, pulls, seed),
+            tasks: tasks.collect(),
+            confirmation: Confirmation::default(),
+            update: start.update,
+            implicit_version: start.implicit_version,
+            awaited_agent: None,
+            relaunched: BTreeSet::new(),
+            agent_timeout: start.agent_timeout,
             is_subscribed: false,
             wants_offers: false,
             too_small: None,
@@ -123,7 +181,7 @@ impl Scheduler {
         self.now = now;
         match input {
             Input::Event(event) => self.handle_event(event),
-            Input::Agents(agents) => self.surplus.set_agents(now, agents),
+            Input::Agents(agents) => self.set_agents(agents),
             Input::Interrupt => {
                 self.goal = Goal::Stop;
                 self.next_reconciliation = now;
@@ -136,8 +194,11 @@ impl Scheduler {
                 self.reconcile();
             }
             self.abandon_silent_tasks();
-            self.launch_missing();
-            self.remove_surplus();
+            if let Goal::Replicas(wanted) = self.goal {
+                self.advance_update(wanted);
+                self.kill_unwanted(wanted);
+            }
+            self.request_offers();
         }
         std::mem::take(&mut self.effects)
     }
@@ -150,46 +211,60 @@ impl Scheduler {
                 // Time without a master does not count against an agent.
                 for task in self.tasks.values_mut() {
                     task.unconfirmed_since = None;
+                    task.abandon_at = None;
                     task.unreachable_since = task.unreachable_since.and(Some(self.now));
+                }
+
+                // The call may have been lost.
+                if self.update == Update::Failed {
+                    self.record_failed_update();
+                }
+                // The master may still have the filters of the last search.
+                if self.wants_offers {
+                    self.placement.end_search();
+                    self.reconcile();
+                    self.effects.push(Effect::Revive);
                 }
             }
             Event::Disconnected(_) => {
                 self.is_subscribed = false;
-                self.placement.release();
-                self.surplus = Surplus::default();
+                self.confirmation = Confirmation::default();
             }
-            Event::Offers(offers) => self.sort_offers(offers),
-            Event::Rescind(id) => self.placement.rescind(&id),
+            Event::Offers(offers) => self.answer_offers(offers),
             // Accepting would promise to leave the machine, but tasks move only when they are drained.
             Event::InverseOffers(offers) => {
                 let ids = offers.into_iter().map(|offer| offer.id).collect();
                 self.effects.push(Effect::DeclineInverse(ids));
             }
             Event::Update(status) => {
-                self.update(&status);
+                self.apply_status(&status);
                 self.effects.push(Effect::Acknowledge(status));
             }
             _ => {}
         }
     }
 
-    fn sort_offers(&mut self, offers: Vec<Offer>) {
-        let mut declined = Vec::new();
-        for offer in offers {
-            if self.placement.template.fits(&offer) {
-                self.placement.hold(self.now, offer);
-            } else {
-                declined.push(offer.id.clone());
-                self.too_small = Some(Box::new(offer));
-            }
-        }
-        if !declined.is_empty() {
-            self.effects.push(Effect::Decline(declined));
+    fn kill_unwanted(&mut self, wanted: usize) {
+        let has_killed = self.tasks.values().any(|task| task.is_killed);
+        let action = if self.update == Update::Rolling && has_killed {
+            Self::repeat_kills
+        } else if self.has_replicas_to_replace() && self.is_stable(wanted) {
+            Self::kill_old_replica
+        } else if !self.has_replicas_to_replace() && self.has_surplus(wanted) {
+            Self::remove_surplus
+        } else {
+            self.confirmation = Confirmation::default();
+            return;
+        };
+
+        if let Some(agents) = self.confirm() {
+            action(self, wanted, &agents);
         }
     }
 
     fn reconcile(&mut self) {
         self.next_reconciliation = self.now + RECONCILE_INTERVAL;
+        self.set_deadlines_of_silent_tasks();
         for task in self.tasks.values_mut() {
             task.unconfirmed_since.get_or_insert(self.now);
             if self.goal == Goal::Stop {
@@ -204,60 +279,14 @@ impl Scheduler {
         self.effects.push(Effect::Reconcile(Vec::new()));
     }
 
-    fn launch_missing(&mut self) {
-        if self.placement.has_offers() {
-            for launch in self
-                .placement
-                .place(self.now, self.launchable(), self.load())
-            {
-                for info in &launch.tasks {
-                    let mut task = Task::new(&info.task_id.value, &info.agent_id.value);
-                    task.hostname = Some(launch.hostname.clone());
-                    task.port = port_of(&info.resources);
-                    self.report(Report::Changed(task.clone()));
-                    self.tasks.insert(task.id.clone(), task);
-                }
-                self.effects.push(Effect::Launch(launch));
-            }
-        }
-        let wants_offers = self.launchable() > 0;
-        if wants_offers != self.wants_offers {
-            self.wants_offers = wants_offers;
-            self.too_small = None;
-            self.effects.push(if wants_offers {
-                Effect::Revive
-            } else {
-                Effect::Suppress
-            });
-        }
-        if !wants_offers && self.placement.has_offers() {
-            self.effects.push(Effect::Decline(self.placement.release()));
-        }
-    }
-
-    /// How many tasks should be launched now.
-    fn launchable(&self) -> usize {
-        match self.goal {
-            _ if !self.placement.backoff.remaining(self.now).is_zero() => 0,
-            Goal::Once => usize::from(self.tasks.is_empty()),
-            Goal::Replicas(wanted) => wanted.saturating_sub(self.live().count()),
-            Goal::Stop => 0,
-        }
+    fn options(&self) -> &Arguments {
+        &self.placement.template.options
     }
 
     pub fn live(&self) -> impl Iterator<Item = &Task> {
         self.tasks
             .values()
             .filter(|task| task.phase != Phase::Stopping)
-    }
-
-    /// The number of replicas on each agent.
-    fn load(&self) -> BTreeMap<String, usize> {
-        let mut load = BTreeMap::new();
-        for task in self.live() {
-            *load.entry(task.agent.clone()).or_default() += 1;
-        }
-        load
     }
 
     fn is_healthy(&self, task: &Task) -> bool {
@@ -286,7 +315,7 @@ impl Scheduler {
         if let Some(task) = self.live().find(|task| task.phase == Phase::Launching) {
             return Some(Wait::Launch(task.clone()));
         }
-        (self.wants_offers && !self.placement.has_offers())
+        (self.wants_offers && !self.placement.waits_for_better_agent())
             .then(|| Wait::Offer(self.too_small.clone()))
     }
 }

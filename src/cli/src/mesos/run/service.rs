@@ -3,17 +3,21 @@
 use std::time::{Duration, Instant};
 
 use mesos_sdk::v1::Event;
-use mesos_sdk::v1::types::task_status::Source;
-use mesos_sdk::v1::types::{FrameworkId, FrameworkInfo, TaskState};
+use mesos_sdk::v1::types::{FrameworkId, FrameworkInfo, Labels};
+use outcomes::declared;
 use serde::Deserialize;
 use tokio::time::sleep;
 
-use super::scheduler::{Goal, Input, Report, Task};
+use super::scheduler::{Goal, Input, Start, Task, Update};
+use super::service_log::{self, log};
 use super::session::{Session, TAKEN_OVER, framework_info};
 use super::signals::Signals;
-use super::takeover::{self, Listed, Refusal};
+use super::takeover::{
+    self, FAILED_VERSION_LABEL, IMPLICIT_VERSION_LABEL, Listed, PROCESS_LABEL, Refusal,
+};
 use super::template::Template;
-use super::{Arguments, messages};
+use super::version::{self, label};
+use super::{Arguments, input, room};
 use crate::mesos::cluster::Cluster;
 use crate::mesos::model::{self, Agent, AgentState};
 use crate::mesos::output::{counted, escaped, note};
@@ -46,6 +50,8 @@ pub async fn run(
     replicas: usize,
 ) -> Result<u8, Failure> {
     let mut signals = Signals::new()?;
+    input::warn_if_present();
+
     let name = template.name.clone();
     let mut service = Service {
         cluster,
@@ -86,15 +92,22 @@ impl Service<'_> {
             FAILOVER_TIMEOUT,
         )?;
         let process = uuid::Uuid::new_v4().to_string();
-        let mut labels = takeover::labels(self.arguments);
-        labels.labels.push(takeover::process_label(&process));
-        framework.labels = Some(labels);
-        let inherited = self.take_over(&mut framework).await?;
+        let mut labels = version::labels(self.arguments);
+        labels.push(label(PROCESS_LABEL, &process));
+        labels.push(label(&declared::framework_key(&name), self.replicas));
+        framework.labels = Some(Labels { labels });
+
+        let agent_timeout = self.agent_timeout().await;
+        let start = Start {
+            agent_timeout,
+            ..self.take_over(&mut framework).await?
+        };
+        let update = start.update;
         let mut owns_name = framework.id.is_some();
         if owns_name {
             log(&format!(
                 "Taking over service {name} with {}",
-                counted(inherited.len(), "replica")
+                counted(start.tasks.len(), "replica")
             ));
         } else {
             log(&format!(
@@ -108,9 +121,11 @@ impl Service<'_> {
             framework,
             goal,
             self.template.clone(),
-            inherited,
+            start,
         )
         .await?;
+        service_log::explain_old_replicas(update, session.scheduler.old_count());
+
         while let Some(input) = session.receive().await? {
             if !owns_name && matches!(input, Input::Event(Event::Offers(_))) {
                 let claim = self.claim_name(&session.framework_id).await;
@@ -131,20 +146,53 @@ impl Service<'_> {
             session.decide(input);
             self.live_replicas = Some(session.scheduler.live().count());
             while let Some(report) = session.execute().await? {
-                self.show(report, session.scheduler.healthy_count());
+                let healthy = session.scheduler.healthy_count();
+                service_log::show(report, &self.template, healthy, self.replicas);
             }
         }
         Ok(End::TornDown)
     }
 
-    /// If the service exists, gives `framework` its ID and user, and returns its tasks.
-    async fn take_over(&mut self, framework: &mut FrameworkInfo) -> Result<Vec<Task>, Failure> {
+    /// `None` if the principal may not view the master's flags.
+    async fn agent_timeout(&self) -> Option<Duration> {
+        let flags = self.cluster.master.flags().await.ok()?;
+        let interval = time::duration(flags.get("agent_ping_timeout")?).ok()?;
+        interval.checked_mul(flags.get("max_agent_ping_timeouts")?.parse().ok()?)
+    }
+
+    /// Gives `framework` the ID and user of `found`, and the labels that outlast a process.
+    fn adopt(&self, found: Listed, tasks: Vec<Task>, framework: &mut FrameworkInfo) -> Start {
+        let labels = &mut framework.labels.get_or_insert_default().labels;
+        let implicit_version = found.implicit_version();
+        labels.push(label(IMPLICIT_VERSION_LABEL, &implicit_version));
+
+        let update = if found.has_failed_update_to(&self.template.version) {
+            labels.push(label(FAILED_VERSION_LABEL, &self.template.version));
+            Update::Failed
+        } else if self.arguments.update {
+            Update::Idle
+        } else {
+            Update::Off
+        };
+
+        framework.id = Some(FrameworkId { value: found.id });
+        framework.user = found.user;
+        Start {
+            is_takeover: true,
+            tasks,
+            implicit_version: Some(implicit_version),
+            update,
+            agent_timeout: None,
+        }
+    }
+
+    /// If the service exists, makes `framework` its successor.
+    async fn take_over(&mut self, framework: &mut FrameworkInfo) -> Result<Start, Failure> {
         let started = Instant::now();
         let mut has_reported = false;
         loop {
             let (agents, namesakes) = self.read_cluster().await?;
-            let found = match takeover::choose(namesakes, framework, self.arguments.user.as_deref())
-            {
+            let found = match takeover::choose(namesakes, framework, self.arguments) {
                 Ok(found) => found,
                 Err(Refusal::Connected(_) | Refusal::Ambiguous(_))
                     if started.elapsed() < DISCONNECTION_TIMEOUT =>
@@ -170,11 +218,10 @@ impl Service<'_> {
                 .filter(|agent| agent.state == AgentState::Recovering)
                 .collect();
             if absent.is_empty() || tasks.len() >= self.replicas {
-                if let Some(found) = found {
-                    framework.id = Some(FrameworkId { value: found.id });
-                    framework.user = found.user;
-                }
-                return Ok(tasks);
+                return Ok(match found {
+                    Some(found) => self.adopt(found, tasks, framework),
+                    None => Start::default(),
+                });
             }
             if !std::mem::replace(&mut has_reported, true) {
                 log(&format!(
@@ -222,53 +269,15 @@ impl Service<'_> {
             }
         }
     }
-
-    fn show(&self, report: Report, healthy: usize) {
-        let counts = if self.template.has_health_check() {
-            "healthy"
-        } else {
-            "running"
-        };
-        let line = |text: String| log(&format!("{healthy}/{} {counts}  {text}", self.replicas));
-        match report {
-            Report::Changed(task) => line(messages::state(&task)),
-            Report::Surplus(task) => line(format!(
-                "Killing the extra replica {} on {}",
-                task.id,
-                task.location()
-            )),
-            Report::Unreachable(task) | Report::Ended(task, None) => {
-                line(format!("{} is unreachable on {}", task.id, task.location()))
-            }
-            Report::Ended(task, Some(status)) => {
-                line(messages::end(&status));
-                let has_failed =
-                    status.state() == TaskState::TaskFailed || status.healthy == Some(false);
-                if has_failed && status.source() == Source::Executor {
-                    line(format!("See why: mesos task show {}", task.id));
-                }
-            }
-            Report::Backoff(delay) => line(format!(
-                "Waiting {}s before the next launch",
-                delay.as_secs()
-            )),
-        }
-    }
 }
 
 fn inherit(listed: &model::Task, agents: &[Agent]) -> Task {
     let mut task = Task::new(&listed.id, &listed.slave_id);
     let agent = agents.iter().find(|agent| agent.id == listed.slave_id);
     task.hostname = agent.map(|agent| agent.hostname.clone());
-    // Such as `[31000-31000]`.
-    let ports = listed.resources.of("ports");
-    task.port = ports
-        .split(['[', '-'])
-        .nth(1)
-        .and_then(|port| port.parse().ok());
+    task.port = room::port_ranges(&listed.resources)
+        .first()
+        .map(|(first, _)| *first);
+    task.size = Some(room::size_of(&listed.resources));
     task
-}
-
-fn log(text: &str) {
-    note(&format!("{}  {}", time::shown(time::now()), escaped(text)));
 }

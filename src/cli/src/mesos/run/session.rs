@@ -10,9 +10,13 @@ use mesos_sdk::v1::{self, Client, Connecting, Error, Event, Events, Socket, TlsT
 use nix::unistd::{User, geteuid};
 use tokio::time::{sleep, timeout};
 
+use super::placement::SPREAD_TIMEOUT;
 use super::progress::{Progress, QUIET_PERIOD};
-use super::scheduler::{Effect, Goal, Input, Report, Scheduler, Task};
+use super::room::{self, Agents, ListedRoles};
+use super::scheduler::{Effect, Goal, Input, Report, Scheduler, Start, Task};
+use super::takeover::FAILED_VERSION_LABEL;
 use super::template::Template;
+use super::version::label;
 use super::{Arguments, refresh_leader};
 use crate::mesos::client::Connector;
 use crate::mesos::cluster::Cluster;
@@ -42,7 +46,9 @@ pub fn framework_info(
     name: String,
     failover_timeout: Duration,
 ) -> Result<FrameworkInfo, Failure> {
-    use capability::Type::{MultiRole, PartitionAware, ReservationRefinement, TaskKillingState};
+    use capability::Type::{
+        GpuResources, MultiRole, PartitionAware, ReservationRefinement, TaskKillingState,
+    };
     let own_name = || Some(User::from_uid(geteuid()).ok()??.name);
     let user = arguments.user.clone().or_else(own_name);
     let credential = cluster.master.access.credential.as_ref();
@@ -63,10 +69,12 @@ pub fn framework_info(
         checkpoint: Some(true),
         failover_timeout: Some(failover_timeout.as_secs_f64()),
         capabilities: capabilities
+            .into_iter()
+            .chain(arguments.gpus.map(|_| GpuResources))
             .map(|kind| Capability {
                 r#type: Some(kind.into()),
             })
-            .into(),
+            .collect(),
         ..FrameworkInfo::default()
     })
 }
@@ -76,6 +84,8 @@ pub struct Session {
     pub scheduler: Scheduler,
     /// Empty until the first subscription.
     pub framework_id: String,
+    framework: FrameworkInfo,
+    template: Template,
     client: Client,
     pub events: Events,
     progress: Progress,
@@ -91,7 +101,7 @@ impl Session {
         framework: FrameworkInfo,
         goal: Goal,
         template: Template,
-        inherited: Vec<Task>,
+        start: Start,
     ) -> Result<Self, Failure> {
         let access = cluster.master.access.clone();
         let options = v1::Options {
@@ -105,15 +115,23 @@ impl Session {
         let masters = cluster.settings.scheduler_address().await?;
         let subscribed = match access.tls {
             Some(connector) => {
-                v1::subscribe_over(Box::new(Tls(connector)), &masters, framework, options).await
+                v1::subscribe_over(
+                    Box::new(Tls(connector)),
+                    &masters,
+                    framework.clone(),
+                    options,
+                )
+                .await
             }
-            None => v1::subscribe(&masters, framework, options).await,
+            None => v1::subscribe(&masters, framework.clone(), options).await,
         };
         let (client, events) = subscribed.map_err(failure)?;
         let (seed, _) = uuid::Uuid::new_v4().as_u64_pair();
         Ok(Self {
             progress: Progress::new(template.clone()),
-            scheduler: Scheduler::new(goal, template, inherited, seed),
+            scheduler: Scheduler::new(goal, template.clone(), start, seed),
+            framework,
+            template,
             cluster,
             framework_id: String::new(),
             client,
@@ -174,10 +192,20 @@ impl Session {
                     self.list_agents().await;
                     continue;
                 }
+                Effect::RecordFailedUpdate { wants_offers } => {
+                    self.record_failed_update(wants_offers).await;
+                    continue;
+                }
                 // The next replica may need the rest of the offer.
                 Effect::Launch(launch) => {
+                    let tasks = launch.tasks.into_iter().map(|(task, _)| task).collect();
                     client
-                        .launch(vec![launch.offer], launch.tasks, refuse_for(0.0))
+                        .launch(vec![launch.offer], tasks, refuse_for(0.0))
+                        .await
+                }
+                Effect::DeclineUntilRevive(offers) => {
+                    client
+                        .decline(offers, refuse_for(SPREAD_TIMEOUT.as_secs_f64()))
                         .await
                 }
                 Effect::Decline(offers) => client.decline(offers, Filters::default()).await,
@@ -217,19 +245,55 @@ impl Session {
 
     async fn list_agents(&mut self) {
         refresh_leader(&mut self.cluster).await;
-        match self.cluster.agents().await {
-            Ok(mut agents) => {
-                // The list does not show whether a deactivated agent is connected.
-                agents.retain(|agent| agent.active && agent.drain_info.is_none());
-                self.decide(Input::Agents(
-                    agents.into_iter().map(|agent| agent.id).collect(),
-                ));
-            }
-            Err(failure) => note(
-                &failure
-                    .and("Extra replicas keep running for now")
-                    .to_string(),
-            ),
+        match self.read_agents().await {
+            Ok(agents) => self.decide(Input::Agents(agents)),
+            Err(failure) => note(&format!("Warning: cannot list the agents. {failure}")),
+        }
+    }
+
+    async fn read_agents(&self) -> Result<Agents, Failure> {
+        let master = &self.cluster.master;
+        let options = &self.template.options;
+
+        // The default role has no quota. If a quota is unknown, the only result is a wait.
+        let roles = match options.role.as_str() {
+            "*" => ListedRoles::default(),
+            _ => master.get("/master/roles").await.unwrap_or_default(),
+        };
+        let agents = master.get("/master/slaves").await?;
+        Ok(room::of_agents(&agents, &roles, options))
+    }
+
+    async fn record_failed_update(&mut self, wants_offers: bool) {
+        let mut framework = self.framework.clone();
+        let labels = &mut framework.labels.get_or_insert_default().labels;
+        let failed = label(FAILED_VERSION_LABEL, &self.template.version);
+        if labels.contains(&failed) {
+            return;
+        }
+        labels.push(failed);
+
+        let call = Call {
+            r#type: Some(call::Type::UpdateFramework.into()),
+            update_framework: Some(call::UpdateFramework {
+                framework_info: framework.clone(),
+                suppressed_roles: if wants_offers {
+                    Vec::new()
+                } else {
+                    framework.roles.clone()
+                },
+                offer_constraints: None,
+            }),
+            ..Call::default()
+        };
+        match self.client.call(call).await {
+            Ok(()) => self.framework = framework,
+            // The scheduler asks again after the next subscription.
+            Err(Error::Disconnected(_)) => {}
+            Err(error) => note(&format!(
+                "Warning: the master did not record the failure, \
+                 so the next start will continue the update: {error}"
+            )),
         }
     }
 

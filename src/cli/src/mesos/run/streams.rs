@@ -4,8 +4,8 @@
 
 use std::cell::RefCell;
 use std::io::Write as _;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
@@ -22,11 +22,14 @@ use crate::mesos::{Failure, Kind, asynchronously, model, sandbox};
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How long reads are retried after the task has ended.
 const LAST_READ_TIMEOUT: Duration = Duration::from_secs(30);
+/// The launcher's messages are within this many bytes from the start of `stderr`.
+const HEAD_LENGTH: usize = 1 << 16;
 
 pub struct Streams {
     shows_executor_log: bool,
     has_started: bool,
     has_ended: Arc<AtomicBool>,
+    stderr_head: Arc<Mutex<Vec<u8>>>,
     threads: JoinSet<Result<(), Failure>>,
 }
 
@@ -36,6 +39,7 @@ impl Streams {
             shows_executor_log,
             has_started: false,
             has_ended: Arc::default(),
+            stderr_head: Arc::default(),
             threads: JoinSet::new(),
         }
     }
@@ -58,13 +62,21 @@ impl Streams {
         let stdout = source.clone();
         self.threads
             .spawn_blocking(|| asynchronously(stdout.copy("stdout", &print, &|| ())));
-        if self.shows_executor_log {
-            self.threads
-                .spawn_blocking(|| asynchronously(source.copy("stderr", &print_error, &|| ())));
-        } else {
-            self.threads
-                .spawn_blocking(|| asynchronously(source.copy_filtered_stderr()));
-        }
+
+        let head = self.stderr_head.clone();
+        let is_filtered = !self.shows_executor_log;
+        self.threads
+            .spawn_blocking(move || asynchronously(source.copy_stderr(is_filtered, &head)));
+    }
+
+    /// Whether the launcher did not find the program. The task's status has only an exit code.
+    pub fn reports_missing(&self, program: &str) -> bool {
+        let head = self
+            .stderr_head
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let message = format!("Failed to execute '{program}': No such file");
+        String::from_utf8_lossy(&head).contains(&message)
     }
 
     /// Makes the copies stop at the present end of their files.
@@ -92,9 +104,16 @@ struct Source {
 }
 
 impl Source {
-    async fn copy_filtered_stderr(self) -> Result<(), Failure> {
+    async fn copy_stderr(self, is_filtered: bool, head: &Mutex<Vec<u8>>) -> Result<(), Failure> {
         let filter = RefCell::new(Filter::default());
-        let write = |bytes: &[u8]| print_error(&filter.borrow_mut().push(bytes));
+        let write = |bytes: &[u8]| {
+            extend_head(head, bytes);
+            if is_filtered {
+                print_error(&filter.borrow_mut().push(bytes))
+            } else {
+                print_error(bytes)
+            }
+        };
         // If this fails, so does the next write.
         let idle = || drop(print_error(&filter.borrow_mut().flush_progress()));
         let result = self.copy("stderr", &write, &idle).await;
@@ -161,6 +180,12 @@ impl Source {
         }
         Ok(())
     }
+}
+
+fn extend_head(head: &Mutex<Vec<u8>>, bytes: &[u8]) {
+    let mut head = head.lock().unwrap_or_else(PoisonError::into_inner);
+    let space = HEAD_LENGTH - head.len();
+    head.extend(bytes.iter().take(space));
 }
 
 fn print_error(bytes: &[u8]) -> Result<(), Failure> {

@@ -1,22 +1,20 @@
 //! Decides from the master's list of frameworks whether a service is new, can be taken over, or is refused. Pure.
-//!
-//! The framework's labels hold a hash of each task option, so a later start can name what has changed. Later releases
-//! must compute the same labels, so a new option must have none unless it is given.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use mesos_sdk::v1::types::{FrameworkInfo, Label, Labels};
+use mesos_sdk::v1::types::FrameworkInfo;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::json;
-use sha2::{Digest as _, Sha256};
 
 use super::Arguments;
+use super::version::{self, LABEL_PREFIX};
 use crate::mesos::model::Task;
 
-const LABEL_PREFIX: &str = "mesos.run.";
 /// Tells a process's own stale connection from that of its successor.
-const PROCESS_LABEL: &str = "mesos.run-process";
+pub const PROCESS_LABEL: &str = "mesos.run-process";
+pub const IMPLICIT_VERSION_LABEL: &str = "mesos.run-implicit-version";
+/// The version whose update has failed.
+pub const FAILED_VERSION_LABEL: &str = "mesos.run-failed-version";
 
 /// An entry of `/frameworks`.
 #[derive(Default, Deserialize)]
@@ -48,70 +46,52 @@ pub enum Refusal {
     #[error("it exists with {0}. Use the same, or choose another --name")]
     OtherOwner(String),
     #[error(
-        "it is already running, and its 'mesos run' on {0} is still connected. Stop that process first"
+        "it is already running, and its 'mesos run' on {0} is still connected. \
+         Stop that process first; the replicas keep running"
     )]
     Connected(String),
     #[error(
-        "it exists with different task options: {options}. Repeat the original options, or end it first: mesos framework teardown {name}"
+        "it exists with different task options: {0}. \
+         To replace its replicas one at a time, add --update"
     )]
-    Changed { options: String, name: String },
+    Changed(String),
     #[error(
         "several frameworks have that name: {0}. End all but one with 'mesos framework teardown ID'"
     )]
     Ambiguous(String),
 }
 
-pub fn labels(options: &Arguments) -> Labels {
-    let environment: BTreeMap<_, _> = options.env.iter().cloned().collect();
-    let mut values = vec![
-        ("command", json!(options.command)),
-        ("image", json!(options.image)),
-        ("cpus", json!(options.cpus)),
-        ("mem", json!(options.mem)),
-        ("env", json!(environment)),
-        (
-            "port",
-            json!(options.port.map(|number| number.unwrap_or(0))),
-        ),
-        ("health-cmd", json!(options.health_cmd)),
-        ("health-http", json!(options.health_http)),
-        ("health-tcp", json!(options.health_tcp)),
-        (
-            "health-interval",
-            json!(options.health_interval.as_secs_f64()),
-        ),
-        (
-            "health-timeout",
-            json!(options.health_timeout.as_secs_f64()),
-        ),
-        (
-            "health-start-period",
-            json!(options.health_start_period.as_secs_f64()),
-        ),
-        ("health-retries", json!(options.health_retries)),
-    ];
-    values.retain(|(_, value)| !value.is_null());
-    let labels = values.into_iter().map(|(option, value)| {
-        let digest = Sha256::digest(json!([options.name, value]).to_string());
-        let hash = digest
+impl Listed {
+    fn label(&self, key: &str) -> Option<&str> {
+        let label = self.labels.iter().find(|label| label.key == key)?;
+        Some(&label.value)
+    }
+
+    fn is_service(&self) -> bool {
+        self.labels
             .iter()
-            .take(8)
-            .fold(0, |hash, byte| (hash << 8) | u64::from(*byte));
-        Label {
-            key: format!("{LABEL_PREFIX}{option}"),
-            value: Some(format!("{hash:016x}")),
+            .any(|label| label.key.starts_with(LABEL_PREFIX))
+    }
+
+    /// The version of the tasks that release 0.6.0 launched. That release removes the label, and
+    /// runs only with the options of the framework's other labels.
+    pub fn implicit_version(&self) -> String {
+        match self.label(IMPLICIT_VERSION_LABEL) {
+            Some(version) => version.to_owned(),
+            None => version::of_labels(self.labels.iter().map(|one| (&*one.key, &*one.value))),
         }
-    });
-    Labels {
-        labels: labels.collect(),
+    }
+
+    pub fn has_failed_update_to(&self, version: &str) -> bool {
+        self.label(FAILED_VERSION_LABEL) == Some(version)
     }
 }
 
-/// The framework to take over among those with the service's name, if there is one. `user` is the value of `--user`.
+/// The framework to take over among those with the service's name, if there is one.
 pub fn choose(
     mut namesakes: Vec<Listed>,
     wanted: &FrameworkInfo,
-    user: Option<&str>,
+    options: &Arguments,
 ) -> Result<Option<Listed>, Refusal> {
     // A first SUBSCRIBE whose response was lost leaves an empty framework behind.
     let is_in_use = |framework: &Listed| {
@@ -122,7 +102,8 @@ pub fn choose(
     let is_same_service = |framework: &Listed| {
         framework.principal == wanted.principal()
             && framework.roles == wanted.roles
-            && changed_options(framework, wanted).is_empty()
+            && framework.is_service()
+            && (options.update || changed_options(framework, wanted).is_empty())
     };
     if namesakes.iter().any(is_in_use) {
         namesakes.retain(is_in_use);
@@ -140,11 +121,7 @@ pub fn choose(
     let Some(found) = namesakes.pop() else {
         return Ok(None);
     };
-    if !found
-        .labels
-        .iter()
-        .any(|label| label.key.starts_with(LABEL_PREFIX))
-    {
+    if !found.is_service() {
         return Err(Refusal::Foreign(found.id));
     }
     if found.principal != wanted.principal() {
@@ -159,18 +136,20 @@ pub fn choose(
             found.roles.join(",")
         )));
     }
+    if options
+        .user
+        .as_ref()
+        .is_some_and(|user| *user != found.user)
+    {
+        return Err(Refusal::OtherOwner(format!("--user '{}'", found.user)));
+    }
     if found.connected {
         return Err(Refusal::Connected(found.hostname));
     }
-    let mut changed = changed_options(&found, wanted);
-    if user.is_some_and(|user| user != found.user) {
-        changed.push("--user".to_owned());
-    }
-    if !changed.is_empty() {
-        return Err(Refusal::Changed {
-            options: changed.join(", "),
-            name: found.name,
-        });
+
+    let changed = changed_options(&found, wanted);
+    if !changed.is_empty() && !options.update {
+        return Err(Refusal::Changed(changed.join(", ")));
     }
     Ok(Some(found))
 }
@@ -203,13 +182,6 @@ pub fn has_rival(namesakes: &[Listed], own_id: &str) -> bool {
     others.any(|other| !other.tasks.is_empty() || other.connected && is_earlier(&other.id))
 }
 
-pub fn process_label(process: &str) -> Label {
-    Label {
-        key: PROCESS_LABEL.to_owned(),
-        value: Some(process.to_owned()),
-    }
-}
-
 /// Whether another process is connected as this framework.
 pub fn has_successor(namesakes: &[Listed], own_id: &str, process: &str) -> bool {
     namesakes
@@ -221,6 +193,9 @@ pub fn has_successor(namesakes: &[Listed], own_id: &str, process: &str) -> bool 
 
 #[cfg(test)]
 mod tests {
+    use mesos_sdk::v1::types::{Label, Labels};
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -241,37 +216,12 @@ mod tests {
                 {"id": "1", "labels": [{"key": key}], "unreachable_tasks": unreachable},
                 {"id": "2", "labels": [{"key": key}]},
             ]);
-            let found = choose(serde_json::from_value(listed).unwrap(), &wanted, None);
+            let found = choose(
+                serde_json::from_value(listed).unwrap(),
+                &wanted,
+                &Arguments::of("-- serve"),
+            );
             assert_eq!(found.unwrap().unwrap().id, expected);
         }
-    }
-
-    #[test]
-    fn the_labels_are_those_that_running_services_have() {
-        let options = Arguments::of(
-            "--name web --replicas 3 --image busybox -e B=2 -e A=1 --port --health-http / -- httpd -f",
-        );
-        let lines: Vec<_> = labels(&options)
-            .labels
-            .iter()
-            .map(|label| format!("{}={}", label.key, label.value()))
-            .collect();
-        assert_eq!(
-            lines,
-            [
-                "mesos.run.command=42fbcab83e0c6f3e",
-                "mesos.run.image=a5ecc9fd471843b3",
-                "mesos.run.cpus=f450b605a000a11f",
-                "mesos.run.mem=dc7577401d945dd5",
-                "mesos.run.env=4ab8c04141f615a2",
-                "mesos.run.port=486741628b6d70ce",
-                "mesos.run.health-http=09b619d97e136892",
-                "mesos.run.health-tcp=b7629ce114a79764",
-                "mesos.run.health-interval=e1559460c19b60fa",
-                "mesos.run.health-timeout=4a20450e3ce8f027",
-                "mesos.run.health-start-period=d4984b13aeb646e5",
-                "mesos.run.health-retries=374af037933c1ee8"
-            ]
-        );
     }
 }

@@ -3,27 +3,39 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use launch::mesos_run;
 use mesos_sdk::v1::take_scalars;
 use mesos_sdk::v1::types::{
-    CommandInfo, ContainerInfo, Environment, HealthCheck, Image, Label, Labels, Offer, Resource,
-    TaskId, TaskInfo, container_info, environment, health_check, image, value,
+    AgentId, CommandInfo, ContainerInfo, DurationInfo, Environment, HealthCheck, Image, KillPolicy,
+    Label, Labels, Offer, Resource, TaskId, TaskInfo, container_info, environment, health_check,
+    image, value,
 };
+use outcomes::{declared, service};
 
 use super::arguments::{self, Arguments};
+use super::pulls::ImageSource;
+use super::room::SCALARS;
+use super::uris;
+use super::version::{self, label};
 
-/// Tells the other tools which tasks are replicas of one service.
-const SERVICE_LABEL: &str = "mesos.service";
+/// These two tell a drain which agents can take a replica.
+const ON_LABEL: &str = "mesos.service.on";
+const PORT_LABEL: &str = "mesos.service.port";
 const FIRST_CHECK_SECONDS: f64 = 1.0;
 
 #[derive(Clone)]
 pub struct Template {
     pub name: String,
-    options: Arguments,
+    pub version: String,
+    pub options: Arguments,
 }
 
 impl Template {
     pub fn new(options: &Arguments) -> Self {
-        let mut sources = options.command.first().into_iter().chain(&options.image);
+        let mut sources = options
+            .program()
+            .into_iter()
+            .chain(options.image.as_deref());
         let derived = sources.find_map(|path| {
             let file = path.rsplit('/').next()?;
             arguments::name(file.split([':', '@']).next()?).ok()
@@ -34,6 +46,7 @@ impl Template {
                 .clone()
                 .or(derived)
                 .unwrap_or_else(|| "task".to_owned()),
+            version: version::of_options(options),
             options: options.clone(),
         }
     }
@@ -46,7 +59,17 @@ impl Template {
 
     /// In the syntax of `--resources`.
     pub fn scalars(&self) -> String {
-        format!("cpus:{};mem:{}", self.options.cpus, self.options.mem)
+        let amounts = self.amounts().into_iter();
+        let parts: Vec<_> = amounts
+            .map(|(name, amount)| format!("{name}:{amount}"))
+            .collect();
+        parts.join(";")
+    }
+
+    fn amounts(&self) -> Vec<(&'static str, f64)> {
+        std::iter::zip(SCALARS, self.options.size())
+            .filter(|(_, amount)| *amount > 0.0)
+            .collect()
     }
 
     pub fn fits(&self, offer: &Offer) -> bool {
@@ -54,37 +77,71 @@ impl Template {
             .is_some()
     }
 
-    /// Takes one task's resources out of the offer, if they fit. `random` chooses its ID and port.
-    pub fn take_task(&self, offer: &mut Offer, random: u64) -> Option<TaskInfo> {
-        let resources = self.take_resources(&mut offer.resources, random)?;
+    /// `random` chooses the ID.
+    pub fn task(
+        &self,
+        agent: &AgentId,
+        resources: Vec<Resource>,
+        source: &ImageSource,
+        random: u64,
+    ) -> TaskInfo {
+        let options = &self.options;
         let port = port_of(&resources);
-        let label = Label {
-            key: SERVICE_LABEL.to_owned(),
-            value: Some(self.name.clone()),
+        let id = match options.replicas {
+            Some(_) => format!("{}.{}-{:012x}", self.name, self.version, random >> 16),
+            None => format!("{}.{:012x}", self.name, random >> 16),
         };
-        Some(TaskInfo {
+
+        TaskInfo {
             name: self.name.clone(),
-            task_id: TaskId {
-                value: format!("{}.{:012x}", self.name, random >> 16),
-            },
-            agent_id: offer.agent_id.clone(),
+            task_id: TaskId { value: id },
+            agent_id: agent.clone(),
             resources,
             command: Some(self.command(port)),
-            container: self.options.image.as_deref().map(container),
+            container: options.image.as_ref().map(|name| container(name, source)),
             health_check: self.health_check(port),
-            labels: self.options.replicas.map(|_| Labels {
-                labels: vec![label],
+            kill_policy: options.grace_period.map(|period| KillPolicy {
+                grace_period: Some(DurationInfo {
+                    nanoseconds: period.as_nanos() as i64,
+                }),
+            }),
+            labels: Some(Labels {
+                labels: self.labels(),
             }),
             ..TaskInfo::default()
-        })
+        }
     }
 
-    fn take_resources(&self, offered: &mut Vec<Resource>, random: u64) -> Option<Vec<Resource>> {
+    fn labels(&self) -> Vec<Label> {
+        let options = &self.options;
+        let origin = label(mesos_run::LABEL, mesos_run::LABEL_VALUE);
+        let Some(replicas) = options.replicas else {
+            return vec![label(declared::JOB, true), origin];
+        };
+
+        let mut labels = vec![
+            label(service::LABEL, &self.name),
+            label(declared::REPLICAS, replicas),
+        ];
+        labels.extend(
+            options
+                .on
+                .iter()
+                .map(|constraint| label(ON_LABEL, constraint)),
+        );
+        labels.extend(options.port.flatten().map(|port| label(PORT_LABEL, port)));
+        labels.push(origin);
+        labels
+    }
+
+    /// Takes one task's resources out of an offer's, if they fit. `random` chooses the port.
+    pub fn take_resources(
+        &self,
+        offered: &mut Vec<Resource>,
+        random: u64,
+    ) -> Option<Vec<Resource>> {
         let mut rest = offered.clone();
-        let mut taken = take_scalars(
-            &mut rest,
-            &[("cpus", self.options.cpus), ("mem", self.options.mem)],
-        )?;
+        let mut taken = take_scalars(&mut rest, &self.amounts())?;
         if let Some(wanted) = self.options.port {
             taken.push(
                 rest.iter_mut()
@@ -115,10 +172,15 @@ impl Template {
 
     fn command(&self, port: Option<u64>) -> CommandInfo {
         // Without a program, the agent passes the arguments to the image's entrypoint.
-        let is_program = |word: &&String| self.options.image.is_none() || !word.starts_with('-');
         CommandInfo {
             shell: Some(false),
-            value: self.options.command.first().filter(is_program).cloned(),
+            value: self.options.program().map(str::to_owned),
+            uris: self
+                .options
+                .uri
+                .iter()
+                .map(|text| uris::download(text))
+                .collect(),
             arguments: self.options.command.clone(),
             environment: Some(self.environment(port)),
             ..CommandInfo::default()
@@ -171,17 +233,22 @@ impl fmt::Display for Template {
             Some(None) => f.write_str(" and a port")?,
             None => {}
         }
-        write!(f, " for role '{}'", self.options.role)
+        write!(f, " for role '{}'", self.options.role)?;
+        for (index, constraint) in self.options.on.iter().enumerate() {
+            write!(f, "{} {constraint}", if index == 0 { " on" } else { "," })?;
+        }
+        Ok(())
     }
 }
 
-fn container(name: &str) -> ContainerInfo {
+fn container(name: &str, source: &ImageSource) -> ContainerInfo {
     let image = Image {
         r#type: image::Type::Docker.into(),
         docker: Some(image::Docker {
             name: name.to_owned(),
             ..Default::default()
         }),
+        cached: (*source == ImageSource::Registry).then_some(false),
         ..Image::default()
     };
     ContainerInfo {

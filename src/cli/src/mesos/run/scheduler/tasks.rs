@@ -5,10 +5,14 @@ use std::time::Duration;
 use mesos_sdk::v1::types::task_status::{Reason, Source};
 use mesos_sdk::v1::types::{TaskState, TaskStatus};
 
-use super::{Goal, Report, Scheduler};
+use super::{Effect, Goal, Report, Scheduler, Update};
+use crate::mesos::run::pulls::ImageSource;
+use crate::mesos::run::room::Size;
 
-/// A new leader says nothing about a dead agent's tasks for ten minutes. This is its default timeout for pings.
-const SILENCE_LIMIT: Duration = Duration::from_secs(75);
+/// By default, an agent notices a restart of its only master after this time without a ping.
+const AGENT_TIMEOUT: Duration = Duration::from_secs(75);
+/// The time for the agent to reregister after that, and again for the master to respond.
+const RESPONSE_TIME: Duration = Duration::from_secs(10);
 
 /// A task only moves forward.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +29,8 @@ pub struct Task {
     pub agent: String,
     pub hostname: Option<String>,
     pub port: Option<u64>,
+    /// Set if an earlier process launched it, possibly with other options.
+    pub size: Option<Size>,
     pub phase: Phase,
     pub healthy: Option<bool>,
     /// When its phase or health last changed.
@@ -32,8 +38,11 @@ pub struct Task {
     /// The time of the oldest reconciliation that has no response.
     pub(super) unconfirmed_since: Option<Duration>,
     pub(super) unreachable_since: Option<Duration>,
+    /// The deadline for the response to the last reconciliation that it gets.
+    pub(super) abandon_at: Option<Duration>,
+    pub(super) image_source: ImageSource,
     /// Whether this process has sent a KILL, which it must repeat.
-    pub(super) is_surplus: bool,
+    pub(super) is_killed: bool,
 }
 
 impl Task {
@@ -56,7 +65,11 @@ impl Task {
 }
 
 impl Scheduler {
-    pub(super) fn update(&mut self, status: &TaskStatus) {
+    pub(super) fn apply_status(&mut self, status: &TaskStatus) {
+        if self.relaunch_from_store(status) {
+            return;
+        }
+
         match status.state() {
             TaskState::TaskStaging | TaskState::TaskStarting => {
                 self.task_is_alive(status, Phase::Launching)
@@ -66,6 +79,42 @@ impl Scheduler {
             _ if matches!(self.goal, Goal::Replicas(_)) => self.replica_is_gone(status),
             _ => self.single_task_is_gone(status),
         }
+    }
+
+    /// Returns whether the status ends a task that asked the registry and never started.
+    fn relaunch_from_store(&mut self, status: &TaskStatus) -> bool {
+        let id = &status.task_id.value;
+        // The agent repeats a status until it is acknowledged.
+        if self.relaunched.contains(id) {
+            return true;
+        }
+        let Some(task) = self.tasks.get(id) else {
+            return false;
+        };
+        if status.state() == TaskState::TaskDropped {
+            self.placement.pulls.plan(task.image_source.clone());
+            return false;
+        }
+
+        // No status says whether the registry was the cause. Any other cause fails the next task too.
+        let never_started = task.phase == Phase::Launching
+            && status.state() == TaskState::TaskFailed
+            && matches!(
+                status.reason(),
+                Reason::ContainerLaunchFailed | Reason::ExecutorRegistrationTimeout
+            );
+        if !never_started || task.image_source != ImageSource::Registry || self.goal == Goal::Stop {
+            return false;
+        }
+
+        self.report(Report::Relaunching(task.clone()));
+        self.tasks.remove(id);
+        if self.update == Update::Rolling {
+            self.relaunched.insert(id.clone());
+        }
+        let cause = status.message().to_owned();
+        self.placement.pulls.plan(ImageSource::Fallback(cause));
+        true
     }
 
     fn task_is_alive(&mut self, status: &TaskStatus, phase: Phase) {
@@ -80,6 +129,15 @@ impl Scheduler {
         };
         task.unconfirmed_since = None;
         task.unreachable_since = None;
+        task.abandon_at = None;
+
+        if phase == Phase::Running
+            && let ImageSource::Fallback(cause) = std::mem::take(&mut task.image_source)
+        {
+            let report = Report::StoredImage(task.clone(), cause);
+            self.effects.push(Effect::Report(report));
+        }
+
         let before = (task.phase, task.healthy);
         task.phase = task.phase.max(phase);
         // Not every update repeats the result of the last check.
@@ -92,9 +150,6 @@ impl Scheduler {
     }
 
     fn replica_is_gone(&mut self, status: &TaskStatus) {
-        let Some(task) = self.tasks.remove(&status.task_id.value) else {
-            return;
-        };
         // A drain, an operator's kill or a lost agent says nothing about the next launch.
         let has_failed = match status.state() {
             TaskState::TaskFinished
@@ -104,9 +159,23 @@ impl Scheduler {
             TaskState::TaskKilled => status.healthy == Some(false),
             _ => false,
         };
-        self.report(Report::Ended(task.clone(), Some(Box::new(status.clone()))));
+        let task = self.tasks.remove(&status.task_id.value);
+        if let Some(task) = &task {
+            self.report(Report::Ended(task.clone(), Some(Box::new(status.clone()))));
+        }
+        if !has_failed || task.as_ref().is_some_and(|task| task.is_killed) {
+            return;
+        }
+
+        // A dropped task says nothing about its version.
+        if status.state() != TaskState::TaskDropped {
+            self.note_failure(&status.task_id.value);
+        }
+
         // Replicas that fail together count once.
-        if has_failed && !task.is_surplus && self.placement.backoff.remaining(self.now).is_zero() {
+        if let Some(task) = task
+            && self.placement.backoff.remaining(self.now).is_zero()
+        {
             if self.is_agent_suspect(&task.agent) {
                 self.placement.backoff.blame_agent(self.now, &task.agent);
             }
@@ -143,7 +212,8 @@ impl Scheduler {
             TaskState::TaskFinished | TaskState::TaskFailed | TaskState::TaskKilled
                 if has_reason(Reason::Reconciliation) =>
             {
-                task.unreachable_since = None
+                task.unreachable_since = None;
+                task.abandon_at = None;
             }
             // The offer was rescinded while the launch was on its way.
             TaskState::TaskDropped if has_reason(Reason::InvalidOffers) => self.tasks.clear(),
@@ -156,22 +226,31 @@ impl Scheduler {
         }
     }
 
-    pub(super) fn abandon_silent_tasks(&mut self) {
-        let is_service = matches!(self.goal, Goal::Replicas(_));
-        let is_overdue = |task: &&Task| {
+    /// Called with each reconciliation. A new leader says nothing about a dead agent's tasks for ten
+    /// minutes, so a task is given up if it is silent when a live agent would have returned.
+    pub(super) fn set_deadlines_of_silent_tasks(&mut self) {
+        let limit = self.agent_timeout.unwrap_or_default().max(AGENT_TIMEOUT) + RESPONSE_TIME;
+        for task in self.tasks.values_mut() {
             // Giving up a single task ends it, so that needs the master's verdict.
-            let since = if is_service {
-                task.unconfirmed_since
-            } else {
-                task.unreachable_since
+            let since = match self.goal {
+                Goal::Replicas(_) => task.unconfirmed_since,
+                Goal::Once | Goal::Stop => task.unreachable_since,
             };
-            since.is_some_and(|since| self.now >= since + SILENCE_LIMIT)
-        };
-        let overdue: Vec<_> = self.tasks.values().filter(is_overdue).cloned().collect();
-        for task in overdue {
+            if since.is_some_and(|since| self.now >= since + limit) {
+                task.abandon_at.get_or_insert(self.now + RESPONSE_TIME);
+            }
+        }
+    }
+
+    pub(super) fn abandon_silent_tasks(&mut self) {
+        let overdue = self
+            .tasks
+            .values()
+            .filter(|task| task.abandon_at.is_some_and(|time| self.now >= time));
+        for task in overdue.cloned().collect::<Vec<_>>() {
             self.tasks.remove(&task.id);
             self.report(Report::Ended(task, None));
-            if !is_service {
+            if self.goal == Goal::Once {
                 self.goal = Goal::Stop;
             }
         }

@@ -1,6 +1,7 @@
 //! Runs the scheduler against a model of a cluster, in scripted scenarios and under seeded faults.
 
 mod model;
+mod updates;
 
 use mesos_sdk::v1::types::TaskState;
 
@@ -76,8 +77,31 @@ fn a_replica_whose_agent_never_returns_to_a_new_leader_is_replaced() {
     world.fail_over();
     world.set_link(0, Link::Connected);
     world.set_link(1, Link::Connected);
-    world.run(90);
+    world.run(110);
     assert_eq!(world.launches, 4);
+}
+
+#[test]
+fn an_agent_that_waits_for_its_timeout_after_a_restart_of_the_master_keeps_its_replica() {
+    for seconds in 60..=85 {
+        let mut world = started(Goal::Replicas(1), 1);
+        world.fail_over();
+        world.run(seconds);
+        world.heal();
+        assert_eq!(world.launches, 1, "{seconds} s");
+    }
+}
+
+#[test]
+fn a_replica_waits_for_an_agent_that_another_scheduler_holds_but_not_for_ever() {
+    for (seconds, expected) in [(25, [1, 1]), (35, [2, 0])] {
+        let mut world = World::new(Goal::Replicas(2), 2, 1);
+        world.hoarded_agent = Some(1);
+        world.run(seconds);
+        world.hoarded_agent = None;
+        world.run(5);
+        assert_eq!(world.placement(), expected);
+    }
 }
 
 #[test]

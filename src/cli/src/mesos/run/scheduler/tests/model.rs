@@ -1,6 +1,7 @@
 //! A master and agents on a virtual clock.
 
 mod calls;
+mod start;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -11,10 +12,28 @@ use mesos_sdk::v1::types::task_status::{Reason, Source};
 use mesos_sdk::v1::types::{AgentId, Offer, OfferId, Resource, TaskId, TaskStatus, value};
 
 use crate::mesos::run::Arguments;
-use crate::mesos::run::scheduler::{Goal, Input, Scheduler};
+use crate::mesos::run::scheduler::{Goal, Input, Scheduler, Start};
 use crate::mesos::run::template::Template;
 
 const STEP: Duration = Duration::from_millis(500);
+const FIRST_OPTIONS: &str = "-- v1";
+const TASK_MEMORY: f64 = 128.0;
+
+#[derive(Clone, Copy)]
+pub enum Fault {
+    /// These three affect a task.
+    Crash,
+    Kill,
+    Sickness,
+    /// These three affect the scheduler.
+    Disconnection,
+    Failover,
+    Restart,
+    /// These three affect an agent's link.
+    Silence,
+    Partition,
+    Return,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Link {
@@ -28,6 +47,9 @@ pub enum Link {
 
 struct Process {
     agent: usize,
+    program: String,
+    launched: Duration,
+    first_healthy: Option<Duration>,
     actual: TaskStatus,
     known_to_master: TaskStatus,
     unacknowledged: VecDeque<TaskStatus>,
@@ -53,6 +75,18 @@ pub struct World {
     pub launches: usize,
     pub kills: usize,
     pub broken_agent: Option<usize>,
+    /// Another scheduler holds its offers.
+    pub hoarded_agent: Option<usize>,
+    /// A program that fails after this many seconds.
+    pub crashing: Option<(&'static str, u64)>,
+    /// The number of tasks that fit on an agent.
+    pub capacity: usize,
+    template: Template,
+    /// The framework's label.
+    failed_version: Option<String>,
+    has_acknowledged_failure: bool,
+    /// The agents that are not offered until the next REVIVE.
+    filters: BTreeSet<usize>,
     goal: Goal,
     seed: u64,
     random: u64,
@@ -68,11 +102,6 @@ pub struct World {
     loses_calls: bool,
     /// Printed when a check fails.
     trace: Vec<String>,
-}
-
-fn new_scheduler(goal: Goal, seed: u64) -> Scheduler {
-    let template = Template::new(&Arguments::of("--name web --health-cmd true -- serve"));
-    Scheduler::new(goal, template, Vec::new(), seed)
 }
 
 fn status(id: &str, agent: usize, state: TaskState) -> TaskStatus {
@@ -91,8 +120,16 @@ fn status(id: &str, agent: usize, state: TaskState) -> TaskStatus {
 
 impl World {
     pub fn new(goal: Goal, agents: usize, seed: u64) -> Self {
+        let template = start::template(goal, FIRST_OPTIONS);
         Self {
-            scheduler: new_scheduler(goal, seed),
+            scheduler: Scheduler::new(goal, template.clone(), Start::default(), seed),
+            hoarded_agent: None,
+            crashing: None,
+            capacity: 4,
+            template,
+            failed_version: None,
+            has_acknowledged_failure: false,
+            filters: BTreeSet::new(),
             launches: 0,
             kills: 0,
             broken_agent: None,
@@ -138,25 +175,32 @@ impl World {
                 .all(|process| process.unacknowledged.is_empty())
     }
 
-    /// Afterwards the cluster heals.
     pub fn inject_faults(&mut self, count: usize) {
+        use Fault::*;
+        let once = [Crash, Kill, Sickness, Disconnection, Failover, Restart];
+        let faults = [&once[..], &[Silence; 2], &[Partition; 3], &[Return; 5]].concat();
+        self.inject(&faults, count, 12);
+    }
+
+    /// Afterwards the cluster heals. `max_pause` is in seconds.
+    pub fn inject(&mut self, faults: &[Fault], count: usize, max_pause: usize) {
         self.loses_calls = true;
         for _ in 0..count {
             let agent = self.below(self.links.len());
-            match self.below(16) {
-                0 => self.end_any_task(TaskFailed),
-                1 => self.end_any_task(TaskKilled),
-                2 => self.change_any_task(TaskRunning, Some(false)),
-                3 => self.disconnect(),
-                4 => self.fail_over(),
-                5 if self.goal != Goal::Once => self.restart_scheduler(),
-                6 | 7 if self.links[agent] == Link::Connected => {
+            match faults[self.below(faults.len())] {
+                Fault::Crash => self.end_any_task(TaskFailed),
+                Fault::Kill => self.end_any_task(TaskKilled),
+                Fault::Sickness => self.change_any_task(TaskRunning, Some(false)),
+                Fault::Disconnection => self.disconnect(),
+                Fault::Failover => self.fail_over(),
+                Fault::Restart if self.goal != Goal::Once => self.restart_scheduler(),
+                Fault::Silence if self.links[agent] == Link::Connected => {
                     self.set_link(agent, Link::Disconnected)
                 }
-                8..=10 => self.set_link(agent, Link::Unreachable),
+                Fault::Partition => self.set_link(agent, Link::Unreachable),
                 _ => self.set_link(agent, Link::Connected),
             }
-            let seconds = self.below(12);
+            let seconds = self.below(max_pause);
             self.run(seconds);
         }
         self.heal();
@@ -238,12 +282,6 @@ impl World {
         }
     }
 
-    pub fn restart_scheduler(&mut self) {
-        self.disconnect();
-        self.is_suppressed = true;
-        self.scheduler = new_scheduler(self.goal, self.random);
-    }
-
     fn send(&mut self, event: Event) {
         if self.is_subscribed {
             self.inbox.push_back(Input::Event(event));
@@ -276,7 +314,10 @@ impl World {
     fn advance_processes(&mut self) {
         for (id, mut process) in std::mem::take(&mut self.processes) {
             let is_connected = self.links[process.agent] == Link::Connected;
-            if self.broken_agent == Some(process.agent) {
+            let has_crashed = self.crashing.is_some_and(|(program, seconds)| {
+                process.program == program && (self.now - process.launched).as_secs() >= seconds
+            });
+            if has_crashed || self.broken_agent == Some(process.agent) {
                 process.change(TaskFailed, None);
             } else if process.is_kill_pending && is_connected {
                 process.change(TaskKilled, None);
@@ -291,6 +332,7 @@ impl World {
                 process.last_connected = Some(self.now);
             }
             if process.actual.healthy == Some(true) {
+                process.first_healthy.get_or_insert(self.now);
                 process.last_healthy = Some(self.now);
             }
             match process.unacknowledged.front() {
@@ -307,9 +349,15 @@ impl World {
         }
     }
 
+    fn free_memory(&self, agent: usize) -> f64 {
+        TASK_MEMORY * (self.capacity - self.placement()[agent]) as f64
+    }
+
     fn offer(&mut self) {
         let agent = (self.now.as_millis() / STEP.as_millis()) as usize % self.links.len();
         let is_free = self.links[agent] == Link::Connected
+            && self.hoarded_agent != Some(agent)
+            && !self.filters.contains(&agent)
             && !self.offers.values().any(|offered| *offered == agent);
         if !self.is_subscribed || self.is_suppressed || !is_free {
             return;
@@ -326,12 +374,9 @@ impl World {
             agent_id: AgentId {
                 value: agent.to_string(),
             },
-            resources: [
-                ("cpus", 1.0),
-                ("mem", 512.0 - 128.0 * self.placement()[agent] as f64),
-            ]
-            .map(scalar)
-            .into(),
+            resources: [("cpus", 1.0), ("mem", self.free_memory(agent))]
+                .map(scalar)
+                .into(),
             ..Offer::default()
         };
         self.offers.insert(offer.id.value.clone(), agent);

@@ -2,32 +2,48 @@
 
 use super::*;
 use crate::mesos::run::placement::Launch;
-use crate::mesos::run::scheduler::{Effect, Report};
+use crate::mesos::run::pulls::ImageSource;
+use crate::mesos::run::room::Room;
+use crate::mesos::run::scheduler::{Effect, Report, Update};
 
 /// No scheduler can know of a failure that is more recent than this.
 const NEWS_DELAY: Duration = Duration::from_millis(1500);
 
 impl World {
     pub fn feed(&mut self, input: Input) {
+        let has_offers = matches!(input, Input::Event(Event::Offers(_)));
         for effect in self.scheduler.handle(self.now, input) {
             if self.loses_calls && self.below(60) == 0 {
                 self.disconnect();
             }
             self.execute(effect);
         }
+        assert!(!has_offers || self.offers.is_empty(), "an offer is held");
     }
 
     fn execute(&mut self, effect: Effect) {
         match effect {
             // The SDK repeats these two.
-            Effect::Revive => self.is_suppressed = false,
+            Effect::Revive => {
+                self.is_suppressed = false;
+                self.filters.clear();
+            }
             Effect::Suppress => self.is_suppressed = true,
             _ if !self.is_subscribed => {}
             Effect::Launch(launch) => self.launch(launch),
             Effect::Decline(ids) => self
                 .offers
                 .retain(|offer, _| ids.iter().all(|id| id.value != *offer)),
+            Effect::DeclineUntilRevive(ids) => {
+                let agents = ids.iter().filter_map(|id| self.offers.remove(&id.value));
+                self.filters.extend(agents);
+            }
+            Effect::RecordFailedUpdate { .. } => {
+                self.failed_version = Some(self.template.version.clone());
+            }
+            Effect::Report(Report::Replaced(task)) => self.check_replacement(&task.id),
             Effect::Acknowledge(status) => {
+                self.has_acknowledged_failure |= self.scheduler.update == Update::Failed;
                 if let Some(process) = self.processes.get_mut(&status.task_id.value) {
                     process.unacknowledged.retain(|update| *update != *status);
                 }
@@ -48,9 +64,9 @@ impl World {
             Effect::ListAgents => {
                 let connected =
                     (0..self.links.len()).filter(|agent| self.links[*agent] == Link::Connected);
-                self.inbox.push_back(Input::Agents(
-                    connected.map(|agent| agent.to_string()).collect(),
-                ));
+                let agents = connected.map(|agent| (agent.to_string(), self.room(agent)));
+                let agents = agents.collect();
+                self.inbox.push_back(Input::Agents(agents));
             }
             Effect::Report(Report::Changed(task) | Report::Surplus(task)) => {
                 self.trace.push(format!("{:?} {task:?}", self.now))
@@ -59,9 +75,17 @@ impl World {
         }
     }
 
+    fn room(&self, agent: usize) -> Room {
+        Room {
+            is_suitable: true,
+            free: [1.0, self.free_memory(agent), 0.0],
+            ..Room::default()
+        }
+    }
+
     fn launch(&mut self, launch: Launch) {
         let is_valid = self.offers.remove(&launch.offer.value).is_some();
-        for task in launch.tasks {
+        for (task, source) in launch.tasks {
             let id = task.task_id.value;
             let agent = task.agent_id.value.parse().unwrap();
             assert!(
@@ -74,7 +98,10 @@ impl World {
                 continue;
             }
             self.launches += 1;
-            let process = Process {
+            let mut process = Process {
+                program: task.command.unwrap().value.unwrap(),
+                launched: self.now,
+                first_healthy: None,
                 agent,
                 actual: status(&id, agent, TaskStaging),
                 known_to_master: status(&id, agent, TaskStaging),
@@ -83,6 +110,12 @@ impl World {
                 last_healthy: None,
                 last_connected: None,
             };
+
+            // The model's registry is always down.
+            if source == ImageSource::Registry {
+                process.actual.set_reason(Reason::ContainerLaunchFailed);
+                process.change(TaskFailed, None);
+            }
             self.processes.insert(id, process);
         }
     }
@@ -97,23 +130,54 @@ impl World {
         self.send_from_master(response, Reason::Reconciliation);
     }
 
+    fn check_replacement(&self, id: &str) {
+        let seed = self.seed;
+        assert!(
+            !self.has_acknowledged_failure,
+            "seed {seed}: {id} is killed after a failure"
+        );
+
+        for task in self.scheduler.live() {
+            if let Some(process) = self.processes.get(&task.id)
+                && Some(&*process.program) == self.template.options.program()
+            {
+                let since = process.first_healthy.unwrap_or(self.now);
+                let is_stable = self.serves(process) && (self.now - since).as_secs() >= 10;
+                assert!(is_stable, "seed {seed}: {id} is killed too early");
+            }
+        }
+    }
+
+    fn serves(&self, process: &Process) -> bool {
+        let last_seen = process.last_healthy.min(process.last_connected);
+        !process.is_kill_pending && last_seen.is_some_and(|time| time + NEWS_DELAY >= self.now)
+    }
+
+    /// How many others must serve when this replica is killed.
+    fn required_others(&self, id: &str, wanted: usize) -> usize {
+        if self.scheduler.update != Update::Rolling {
+            return wanted;
+        }
+
+        let is_down = self.scheduler.tasks[id].healthy != Some(true);
+        if is_down { 0 } else { wanted - 1 }
+    }
+
     fn kill(&mut self, id: &str) {
         let Some(victim) = self.processes.get_mut(id) else {
             return;
         };
         victim.is_kill_pending = true;
         self.kills += 1;
+
         if let Goal::Replicas(wanted) = self.goal {
-            let serves = |process: &&Process| {
-                !process.is_kill_pending
-                    && process
-                        .last_healthy
-                        .min(process.last_connected)
-                        .is_some_and(|time| time + NEWS_DELAY >= self.now)
-            };
-            let others = self.processes.values().filter(serves).count();
+            let others = self
+                .processes
+                .values()
+                .filter(|other| self.serves(other))
+                .count();
             assert!(
-                others >= wanted,
+                others >= self.required_others(id, wanted),
                 "seed {}: {id} is killed at {:?} with {others} healthy others after {:#?}",
                 self.seed,
                 self.now,

@@ -1,0 +1,63 @@
+//! Which launches ask the registry for their image. Pure.
+
+use super::Arguments;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub enum ImageSource {
+    /// The agent pulls the image only if it does not have it.
+    #[default]
+    Store,
+    Registry,
+    /// The store, because a launch that asked the registry failed with this message.
+    Fallback(String),
+}
+
+pub struct Pulls {
+    /// For the next launches, the last one first.
+    planned: Vec<ImageSource>,
+    usual: ImageSource,
+}
+
+impl Pulls {
+    /// The `first` launches ask the registry if the image has no fixed tag.
+    pub fn new(options: &Arguments, first: usize) -> Self {
+        let count = if options.has_latest_image() { first } else { 0 };
+        Self {
+            planned: vec![ImageSource::Registry; count],
+            usual: if options.pull {
+                ImageSource::Registry
+            } else {
+                ImageSource::Store
+            },
+        }
+    }
+
+    pub fn take(&mut self) -> ImageSource {
+        self.planned.pop().unwrap_or_else(|| self.usual.clone())
+    }
+
+    pub fn plan(&mut self, source: ImageSource) {
+        self.planned.push(source);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ImageSource::{Registry, Store};
+    use super::*;
+
+    #[test]
+    fn only_the_first_launch_of_latest_asks_the_registry_without_pull() {
+        for (image, expected) in [
+            ("shop", [Registry, Store]),
+            ("shop:latest", [Registry, Store]),
+            ("registry:5000/shop", [Registry, Store]),
+            ("registry:5000/shop:1", [Store, Store]),
+            ("shop:latest@sha256:00", [Store, Store]),
+            ("shop:1 --pull", [Registry, Registry]),
+        ] {
+            let mut pulls = Pulls::new(&Arguments::of(&format!("--image {image}")), 1);
+            assert_eq!([pulls.take(), pulls.take()], expected, "{image}");
+        }
+    }
+}

@@ -1,0 +1,230 @@
+//! How much room each agent has for a replica, according to the master's lists. Pure.
+//!
+//! Offers cannot tell this, because another scheduler may hold an agent's free resources.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::Value;
+
+use super::{Arguments, constraints};
+use crate::mesos::model::Amounts;
+
+pub const SCALARS: [&str; 3] = ["cpus", "mem", "gpus"];
+
+/// The amounts of [`SCALARS`].
+pub type Size = [f64; 3];
+
+/// The agents that are connected and accept tasks, by ID.
+pub type Agents = BTreeMap<String, Room>;
+
+#[derive(Clone, Debug, Default)]
+pub struct Room {
+    /// Whether it satisfies `--on`, and has the port of `--port`.
+    pub is_suitable: bool,
+    pub has_gpus: bool,
+    pub free: Size,
+    /// How many of the ports that satisfy `--port` are free.
+    pub free_ports: u64,
+}
+
+impl Room {
+    /// How many more replicas fit.
+    pub fn slots(&self, options: &Arguments) -> usize {
+        if !self.is_suitable {
+            return 0;
+        }
+
+        // Mesos calculates in thousandths.
+        let by_scalars = std::iter::zip(self.free, options.size())
+            .filter(|(_, needed)| *needed > 0.0)
+            .map(|(free, needed)| ((free * 1e3).round() / (needed * 1e3).round()) as usize);
+        let by_ports = options.port.map(|_| self.free_ports as usize);
+        by_scalars.chain(by_ports).min().unwrap_or(0)
+    }
+
+    /// The room after a task with this size and port has ended.
+    pub fn without(&self, size: Size, port: Option<u64>, options: &Arguments) -> Self {
+        let frees_port = port.is_some_and(|port| options.ports().contains(&port));
+        Self {
+            free: std::array::from_fn(|index| self.free[index] + size[index]),
+            free_ports: self.free_ports + u64::from(frees_port),
+            ..*self
+        }
+    }
+}
+
+/// The response of `/slaves`.
+#[derive(Deserialize)]
+pub struct ListedAgents {
+    slaves: Vec<ListedAgent>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ListedAgent {
+    id: String,
+    hostname: String,
+    active: bool,
+    deactivated: bool,
+    drain_info: Option<IgnoredAny>,
+    attributes: Amounts,
+    resources: Amounts,
+    unreserved_resources: Amounts,
+    used_resources: Amounts,
+    /// This and the next lack the roles that the principal may not view.
+    reserved_resources: BTreeMap<String, Amounts>,
+    used_resources_full: Vec<Value>,
+}
+
+/// The response of `/roles`.
+#[derive(Default, Deserialize)]
+pub struct ListedRoles {
+    roles: Vec<ListedRole>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ListedRole {
+    name: String,
+    quota: Quota,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Quota {
+    limit: Amounts,
+    consumed: Amounts,
+}
+
+impl ListedRoles {
+    /// How much more of a resource the role's quota allows.
+    fn allowance(&self, role: &str, name: &str) -> f64 {
+        self.roles
+            .iter()
+            .find(|listed| listed.name == role && listed.quota.limit.0.contains_key(name))
+            .map_or(f64::INFINITY, |listed| {
+                amount(&listed.quota.limit, name) - amount(&listed.quota.consumed, name)
+            })
+    }
+}
+
+pub fn of_agents(agents: &ListedAgents, roles: &ListedRoles, options: &Arguments) -> Agents {
+    // The list does not show whether a deactivated agent is connected.
+    agents
+        .slaves
+        .iter()
+        .filter(|agent| agent.active && !agent.deactivated && agent.drain_info.is_none())
+        .map(|agent| (agent.id.clone(), agent.room(roles, options)))
+        .collect()
+}
+
+impl ListedAgent {
+    fn room(&self, roles: &ListedRoles, options: &Arguments) -> Room {
+        let role = &options.role;
+        let ports = count_ports(&self.resources, options);
+        Room {
+            is_suitable: constraints::allow(&options.on, &self.hostname, &self.attributes)
+                && (options.port.is_none() || ports > 0),
+            has_gpus: amount(&self.resources, "gpus") > 0.0,
+            free: SCALARS.map(|name| self.free(name, role, roles.allowance(role, name))),
+            free_ports: ports.saturating_sub(count_ports(&self.used_resources, options)),
+        }
+    }
+
+    fn free(&self, name: &str, role: &str, allowance: f64) -> f64 {
+        let mut unreserved =
+            amount(&self.unreserved_resources, name) - amount(&self.used_resources, name);
+        let mut reserved = 0.0;
+        for (owner, total) in &self.reserved_resources {
+            let used = self.used_of_reservation(name, owner);
+            unreserved += used;
+            if role == owner || role.starts_with(&format!("{owner}/")) {
+                reserved += amount(total, name) - used;
+            }
+        }
+
+        // Reservations count against a quota whether they are used or not.
+        reserved + unreserved.min(allowance).max(0.0)
+    }
+
+    fn used_of_reservation(&self, name: &str, owner: &str) -> f64 {
+        self.used_resources_full
+            .iter()
+            .filter(|used| used["name"] == name && owner_of(used) == Some(owner))
+            .filter_map(|used| used["scalar"]["value"].as_f64())
+            .sum()
+    }
+}
+
+fn owner_of(resource: &Value) -> Option<&str> {
+    resource["reservations"].as_array()?.last()?["role"].as_str()
+}
+
+fn amount(amounts: &Amounts, name: &str) -> f64 {
+    amounts.0.get(name).and_then(Value::as_f64).unwrap_or(0.0)
+}
+
+pub fn size_of(amounts: &Amounts) -> Size {
+    SCALARS.map(|name| amount(amounts, name))
+}
+
+/// The first and last port of each range in a text such as `[80-80, 31000-32000]`.
+pub fn port_ranges(amounts: &Amounts) -> Vec<(u64, u64)> {
+    let text = amounts.of("ports");
+    let ranges = text.split(['[', ',', ']']).filter_map(|range| {
+        let (first, last) = range.trim().split_once('-')?;
+        Some((first.parse().ok()?, last.parse().ok()?))
+    });
+    ranges.collect()
+}
+
+fn count_ports(amounts: &Amounts, options: &Arguments) -> u64 {
+    let (lowest, highest) = options.ports().into_inner();
+    port_ranges(amounts)
+        .into_iter()
+        .map(|(first, last)| (last.min(highest) + 1).saturating_sub(first.max(lowest)))
+        .sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn room_depends_on_reservations_quota_ports_and_constraints() {
+        let agents = json!({"slaves": [{
+            "id": "a", "hostname": "node1", "active": true,
+            "resources": {"cpus": 8, "mem": 4096, "ports": "[80-80, 31000-31001]"},
+            "unreserved_resources": {"cpus": 4, "mem": 4096},
+            "reserved_resources": {"db": {"cpus": 4}},
+            "used_resources": {"cpus": 3, "ports": "[80-80]"},
+            "used_resources_full": [
+                {"name": "cpus", "scalar": {"value": 2}, "reservations": [{"role": "db"}]},
+            ],
+        }]});
+        let roles = json!({"roles": [
+            {"name": "web", "quota": {"limit": {"cpus": 2}, "consumed": {"cpus": 1}}},
+        ]});
+        let agents = serde_json::from_value(agents).unwrap();
+        let roles = serde_json::from_value(roles).unwrap();
+
+        for (words, expected) in [
+            ("--on node1", 3),
+            ("--on node2", 0),
+            ("--role db/main", 5),
+            ("--role web", 1),
+            ("--port", 2),
+            ("--port 80", 0),
+            ("--port 31000", 1),
+            ("--gpus 1", 0),
+        ] {
+            let options = Arguments::of(&format!("--cpus 1 {words} -- serve"));
+            let slots = of_agents(&agents, &roles, &options)["a"].slots(&options);
+            assert_eq!(slots, expected, "{words}");
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! Asks for offers while a task is missing, and answers them.
+
+use mesos_sdk::v1::types::Offer;
+
+use super::{Effect, Goal, Phase, Report, Scheduler, Task};
+use crate::mesos::run::constraints;
+use crate::mesos::run::placement::{Counts, Demand, Launch};
+use crate::mesos::run::room::{Agents, Room};
+use crate::mesos::run::template::port_of;
+
+impl Scheduler {
+    pub(super) fn answer_offers(&mut self, offers: Vec<Offer>) {
+        let mut fitting = Vec::new();
+        let mut unfit = Vec::new();
+        for offer in offers {
+            self.is_offered_gpus |= offer.resources.iter().any(|one| one.name == "gpus");
+            if !constraints::allow_offer(&self.options().on, &offer) {
+                unfit.push(offer.id);
+            } else if self.placement.template.fits(&offer) {
+                fitting.push(offer);
+            } else {
+                unfit.push(offer.id.clone());
+                self.too_small = Some(Box::new(offer));
+            }
+        }
+
+        for launch in self.placement.place(self.now, &mut fitting, self.demand()) {
+            self.launch(launch);
+        }
+
+        if !unfit.is_empty() {
+            self.effects.push(Effect::Decline(unfit));
+        }
+        if !fitting.is_empty() {
+            let ids = fitting.into_iter().map(|offer| offer.id).collect();
+            self.effects.push(Effect::DeclineUntilRevive(ids));
+        }
+    }
+
+    fn launch(&mut self, launch: Launch) {
+        for (info, source) in &launch.tasks {
+            let mut task = Task::new(&info.task_id.value, &info.agent_id.value);
+            task.hostname = Some(launch.hostname.clone());
+            task.port = port_of(&info.resources);
+            task.image_source = source.clone();
+            self.report(Report::Changed(task.clone()));
+            self.tasks.insert(task.id.clone(), task);
+        }
+        self.effects.push(Effect::Launch(launch));
+    }
+
+    pub(super) fn request_offers(&mut self) {
+        let wants_offers = self.launchable() > 0;
+        if wants_offers != self.wants_offers {
+            self.wants_offers = wants_offers;
+            self.too_small = None;
+            self.placement.end_search();
+            self.effects.push(if wants_offers {
+                Effect::Revive
+            } else {
+                Effect::Suppress
+            });
+        }
+
+        if self.placement.waits_for_better_agent()
+            && self.placement.take_revival(self.now, &self.demand())
+        {
+            self.effects.push(Effect::Revive);
+        }
+        if self.placement.take_list_request(self.now) {
+            self.effects.push(Effect::ListAgents);
+        }
+    }
+
+    /// How many tasks should be launched now.
+    fn launchable(&self) -> usize {
+        match self.goal {
+            _ if !self.placement.backoff.remaining(self.now).is_zero() => 0,
+            Goal::Once => usize::from(self.tasks.is_empty()),
+            Goal::Replicas(wanted) if self.wants_extra_replica(wanted) => 1,
+            Goal::Replicas(wanted) => wanted.saturating_sub(self.live().count()),
+            Goal::Stop => 0,
+        }
+    }
+
+    fn demand(&self) -> Demand {
+        Demand {
+            missing: self.launchable(),
+            staying: count_by_agent(self.live().filter(|task| !self.will_replace(task))),
+            leaving: count_by_agent(self.live().filter(|task| self.will_replace(task))),
+        }
+    }
+
+    pub(super) fn set_agents(&mut self, mut agents: Agents) {
+        // By default, the master offers an agent with GPUs only to frameworks that use them.
+        if !self.is_offered_gpus {
+            for room in agents.values_mut() {
+                room.is_suitable &= !room.has_gpus;
+            }
+        }
+
+        let mut soon = agents.clone();
+        for task in self
+            .tasks
+            .values()
+            .filter(|task| task.phase == Phase::Stopping)
+        {
+            if let Some(room) = soon.get_mut(&task.agent) {
+                *room = self.room_without(room, task);
+            }
+        }
+        let slots = soon
+            .into_iter()
+            .map(|(id, room)| (id, room.slots(self.options())));
+        let slots = slots.collect();
+
+        self.placement.set_slots(self.now, slots);
+        self.confirmation.set_agents(self.now, agents);
+    }
+
+    pub(super) fn room_without(&self, room: &Room, task: &Task) -> Room {
+        let options = self.options();
+        // Of a task that only a status has reported, assume that it has the present options.
+        let port = match task.size {
+            Some(_) => task.port,
+            None => Some(*options.ports().start()),
+        };
+        room.without(task.size.unwrap_or(options.size()), port, options)
+    }
+}
+
+pub(super) fn count_by_agent<'a>(tasks: impl Iterator<Item = &'a Task>) -> Counts {
+    let mut counts = Counts::new();
+    for task in tasks {
+        *counts.entry(task.agent.clone()).or_default() += 1;
+    }
+    counts
+}

@@ -1,0 +1,73 @@
+//! Starts schedulers in the model, with what the master's lists would tell them.
+
+use super::*;
+use crate::mesos::run::scheduler::{Start, Task, Update};
+
+pub fn template(goal: Goal, options: &str) -> Template {
+    let replicas = match goal {
+        Goal::Replicas(count) => format!(" --replicas {count}"),
+        Goal::Once | Goal::Stop => String::new(),
+    };
+    Template::new(&Arguments::of(&format!(
+        "--name web{replicas} --health-cmd true {options}"
+    )))
+}
+
+impl World {
+    /// Restarts the scheduler with `--update` and these options.
+    pub fn update_to(&mut self, options: &str) {
+        self.template = template(self.goal, &format!("--update {options}"));
+        self.failed_version
+            .take_if(|version| *version != self.template.version);
+        self.has_acknowledged_failure = false;
+        self.restart_scheduler();
+    }
+
+    pub fn restart_scheduler(&mut self) {
+        self.disconnect();
+        self.is_suppressed = true;
+
+        let listed = self.processes.iter().filter(|(_, process)| {
+            matches!(
+                self.links[process.agent],
+                Link::Connected | Link::Disconnected
+            ) && !process.known_to_master.state().is_terminal()
+        });
+        let tasks = listed.map(|(id, process)| Task {
+            size: Some([0.1, TASK_MEMORY, 0.0]),
+            ..Task::new(id, &process.agent.to_string())
+        });
+        let start = Start {
+            is_takeover: true,
+            tasks: tasks.collect(),
+            implicit_version: Some(template(self.goal, FIRST_OPTIONS).version),
+            update: match (&self.failed_version, self.template.options.update) {
+                (Some(_), _) => Update::Failed,
+                (None, true) => Update::Idle,
+                (None, false) => Update::Off,
+            },
+            agent_timeout: None,
+        };
+
+        self.below(2);
+        self.scheduler = Scheduler::new(self.goal, self.template.clone(), start, self.random);
+    }
+
+    /// Gives the tasks the IDs that release 0.6.0 would have chosen.
+    pub fn remove_versions(&mut self) {
+        for (id, mut process) in std::mem::take(&mut self.processes) {
+            let id = id.replace(&format!("{}-", self.template.version), "");
+            process.actual.task_id.value.clone_from(&id);
+            process.known_to_master = process.actual.clone();
+            self.processes.insert(id, process);
+        }
+    }
+
+    /// The number of live tasks with this program.
+    pub fn count(&self, program: &str) -> usize {
+        self.processes
+            .values()
+            .filter(|process| process.program == program && !process.actual.state().is_terminal())
+            .count()
+    }
+}

@@ -1,0 +1,136 @@
+//! Updates. The model checks each kill against the true state of the other replicas.
+
+use super::model::Fault::{self, *};
+use super::*;
+
+/// None of these says anything about a version.
+const INTERRUPTIONS: &[Fault] = &[Disconnection, Failover, Restart, Restart, Return, Return];
+
+/// Half of the clusters have no room for an extra replica.
+fn seeded(seed: u64) -> (World, usize) {
+    let agents = 1 + seed as usize % 3;
+    let each = 1 + seed as usize / 3 % 2;
+    let mut world = World::new(Goal::Replicas(agents * each), agents, seed);
+    world.capacity = each + seed as usize / 6 % 2;
+    world.run(30);
+    if seed.is_multiple_of(5) {
+        world.remove_versions();
+    }
+    (world, agents * each)
+}
+
+fn assert_only(world: &World, program: &str, wanted: usize, seed: u64) {
+    let total: usize = world.placement().iter().sum();
+    assert_eq!(
+        (world.count(program), total),
+        (wanted, wanted),
+        "seed {seed}"
+    );
+    assert!(world.is_idle(), "seed {seed}");
+}
+
+#[test]
+fn kills_restarts_failovers_and_partitions_end_with_exactly_the_new_replicas() {
+    for seed in seeds() {
+        let (mut world, wanted) = seeded(seed);
+        world.update_to("-- v2");
+        world.inject(
+            &[INTERRUPTIONS, &[Kill, Sickness, Silence, Partition]].concat(),
+            12,
+            40,
+        );
+        world.run(25 * wanted);
+        assert_only(&world, "v2", wanted, seed);
+    }
+}
+
+#[test]
+fn crashes_may_end_an_update_but_not_the_supervision() {
+    for seed in seeds() {
+        let (mut world, wanted) = seeded(seed);
+        world.update_to("-- v2");
+        world.inject(
+            &[INTERRUPTIONS, &[Crash, Crash, Partition]].concat(),
+            12,
+            40,
+        );
+        world.run(25 * wanted);
+        assert_eq!(world.count("v1") + world.count("v2"), wanted, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_broken_version_costs_at_most_one_replica_and_can_be_rolled_back() {
+    for seed in seeds() {
+        let (mut world, wanted) = seeded(seed);
+        world.crashing = Some(("v2", seed % 11));
+        world.update_to("-- v2");
+        world.inject(INTERRUPTIONS, 8, 30);
+        assert!(world.count("v1") + 1 >= wanted, "seed {seed}");
+
+        world.update_to("-- v1");
+        world.run(90);
+        assert_only(&world, "v1", wanted, seed);
+    }
+}
+
+#[test]
+fn an_update_adds_one_replica_at_a_time_and_keeps_the_spread() {
+    let mut world = started(THREE, 3);
+    world.update_to("-- v2");
+    for _ in 0..90 {
+        world.run(1);
+        assert!((3..=4).contains(&world.placement().iter().sum::<usize>()));
+    }
+    assert_eq!((world.count("v2"), world.launches), (3, 6));
+    assert_eq!(world.placement(), [1, 1, 1]);
+}
+
+#[test]
+fn unchanged_options_replace_nothing_even_without_versions_in_the_ids() {
+    let mut world = started(THREE, 3);
+    world.remove_versions();
+    world.update_to("-- v1");
+    world.run(90);
+    assert_eq!((world.launches, world.kills), (3, 0));
+}
+
+#[test]
+fn a_version_that_crashes_late_kills_no_more_after_restarts() {
+    let mut world = started(THREE, 3);
+    world.crashing = Some(("v2", 25));
+    world.update_to("-- v2");
+    for _ in 0..5 {
+        world.run(60);
+        world.crashing = None;
+        world.restart_scheduler();
+    }
+    assert_eq!((world.count("v1"), world.count("v2")), (2, 1));
+}
+
+#[test]
+fn a_version_that_fits_nowhere_kills_nothing() {
+    for options in ["--mem 1GB -- v1", "--gpus 1 -- v1"] {
+        let mut world = started(THREE, 3);
+        world.update_to(options);
+        world.run(200);
+        assert_eq!((world.launches, world.kills), (3, 0));
+    }
+}
+
+#[test]
+fn room_that_another_scheduler_holds_is_no_reason_to_kill_first() {
+    let mut world = started(Goal::Replicas(1), 1);
+    world.hoarded_agent = Some(0);
+    world.update_to("-- v2");
+    world.run(200);
+    assert_eq!(world.kills, 0);
+}
+
+#[test]
+fn a_registry_that_is_down_does_not_end_an_update_to_a_stored_image() {
+    let mut world = started(THREE, 3);
+    world.update_to("--image shop:2 --pull -- v2");
+    world.run(120);
+    assert_eq!((world.count("v2"), world.launches), (3, 9));
+}

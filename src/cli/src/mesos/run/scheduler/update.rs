@@ -1,0 +1,156 @@
+//! `--update`: replaces the replicas of other versions, one at a time.
+//!
+//! ```text
+//!          an old replica is seen            a new replica fails
+//!  Idle ───────────────────────────► Rolling ───────────────────► Failed
+//!    ▲                                  │
+//!    └──────────────────────────────────┘ all replicas are new and stable
+//! ```
+//!
+//! Each step follows from the tasks alone, so any later process can continue. Only `Failed` must
+//! be remembered, which a label of the framework does.
+
+use std::time::Duration;
+
+use super::offers::count_by_agent;
+use super::{Effect, Phase, Report, Scheduler, Task};
+use crate::mesos::run::room::Agents;
+use crate::mesos::run::version;
+
+/// How long every new replica must have been healthy before an old one is killed.
+const STABLE_AFTER: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Update {
+    /// Without `--update`.
+    #[default]
+    Off,
+    Idle,
+    Rolling,
+    Failed,
+}
+
+impl Scheduler {
+    pub fn is_old(&self, id: &str) -> bool {
+        let version = version::of_task(id).or(self.implicit_version.as_deref());
+        version.is_some_and(|version| version != self.placement.template.version)
+    }
+
+    pub(super) fn will_replace(&self, task: &Task) -> bool {
+        self.update == Update::Rolling && self.is_old(&task.id)
+    }
+
+    pub(super) fn has_replicas_to_replace(&self) -> bool {
+        self.live().any(|task| self.will_replace(task))
+    }
+
+    pub fn old_count(&self) -> usize {
+        self.tasks.keys().filter(|id| self.is_old(id)).count()
+    }
+
+    pub(super) fn advance_update(&mut self, wanted: usize) {
+        match self.update {
+            Update::Idle if self.old_count() > 0 => {
+                self.update = Update::Rolling;
+                self.report(Report::UpdateStarted(self.old_count()));
+            }
+            Update::Rolling if self.old_count() == 0 && self.is_stable(wanted) => {
+                self.update = Update::Idle;
+                self.report(Report::UpdateComplete);
+            }
+            _ => {}
+        }
+    }
+
+    /// The task may be unknown, because it can have failed while no process was running.
+    pub(super) fn note_failure(&mut self, id: &str) {
+        if self.update == Update::Rolling && !self.is_old(id) {
+            self.update = Update::Failed;
+            self.record_failed_update();
+            self.report(Report::UpdateFailed(id.to_owned()));
+        }
+    }
+
+    pub(super) fn record_failed_update(&mut self) {
+        self.effects.push(Effect::RecordFailedUpdate {
+            wants_offers: self.wants_offers,
+        });
+    }
+
+    /// Whether no replica is missing or stopping, and all new ones have been healthy for a while.
+    pub(super) fn is_stable(&self, wanted: usize) -> bool {
+        self.tasks.len() >= wanted
+            && self.tasks.values().all(|task| {
+                if self.is_old(&task.id) {
+                    task.phase != Phase::Stopping
+                } else {
+                    self.is_healthy(task) && self.now >= task.changed_at + STABLE_AFTER
+                }
+            })
+    }
+
+    /// A new replica starts before the old one stops, if it finds room.
+    pub(super) fn wants_extra_replica(&self, wanted: usize) -> bool {
+        self.tasks.len() == wanted && self.has_replicas_to_replace() && self.is_stable(wanted)
+    }
+
+    /// Requires [`Scheduler::is_stable`]. `agents` is the result of a confirmation.
+    pub(super) fn kill_old_replica(&mut self, wanted: usize, agents: &Agents) {
+        if !self
+            .live()
+            .all(|task| self.is_old(&task.id) || self.serves(task, agents))
+        {
+            return self.report_inactive_agent(agents);
+        }
+
+        let needs_room = self.tasks.len() == wanted;
+        if needs_room && agents.values().any(|room| room.slots(self.options()) > 0) {
+            return;
+        }
+
+        // An old replica on an inactive agent may well serve, but cannot be counted on.
+        let serving = self.live().filter(|task| self.serves(task, agents)).count();
+        let required = wanted - usize::from(needs_room);
+        let load = count_by_agent(self.live());
+        let victim = self
+            .live()
+            .filter(|task| self.is_old(&task.id))
+            .filter(|task| {
+                !self.is_healthy(task)
+                    || serving >= required + usize::from(self.serves(task, agents))
+            })
+            .filter(|task| !needs_room || self.makes_room(task, agents))
+            .max_by_key(|task| (!self.serves(task, agents), load.get(&task.agent)));
+        match victim.map(|task| task.id.clone()) {
+            Some(id) => self.kill(&id, Report::Replaced),
+            None => self.report_inactive_agent(agents),
+        }
+    }
+
+    fn report_inactive_agent(&mut self, agents: &Agents) {
+        let found = self
+            .live()
+            .find(|task| !agents.contains_key(&task.agent))
+            .cloned();
+        if let Some(task) = found
+            && self.awaited_agent.as_ref() != Some(&task.agent)
+        {
+            self.awaited_agent = Some(task.agent.clone());
+            self.report(Report::UpdateWaits(task));
+        }
+    }
+
+    fn makes_room(&self, task: &Task, agents: &Agents) -> bool {
+        agents
+            .get(&task.agent)
+            .is_some_and(|room| self.room_without(room, task).slots(self.options()) > 0)
+    }
+
+    /// A KILL may have been lost, and the replacement may need the old replica's room.
+    pub(super) fn repeat_kills(&mut self, wanted: usize, agents: &Agents) {
+        let serving = self.live().filter(|task| self.serves(task, agents)).count();
+        let killed = self.tasks.values().filter(|task| task.is_killed);
+        let due = killed.filter(|task| serving + 1 >= wanted || task.healthy != Some(true));
+        self.effects.extend(due.cloned().map(Effect::Kill));
+    }
+}

@@ -1,0 +1,96 @@
+//! The lines that a service logs on standard error.
+
+use mesos_sdk::v1::types::task_status::{Reason, Source};
+use mesos_sdk::v1::types::{TaskState, TaskStatus};
+
+use super::messages;
+use super::scheduler::{Report, Update};
+use super::template::Template;
+use crate::mesos::output::{counted, escaped, note};
+use crate::mesos::time;
+
+const ROLLBACK: &str = "To roll back, stop this process and run the previous command with --update";
+
+pub fn log(text: &str) {
+    note(&format!("{}  {}", time::shown(time::now()), escaped(text)));
+}
+
+/// Says why a process will not replace the old replicas that it has taken over.
+pub fn explain_old_replicas(update: Update, count: usize) {
+    let replicas = counted(count, "old replica");
+    match update {
+        Update::Off if count > 0 => log(&format!("Keeping {replicas}. To continue, add --update")),
+        Update::Failed if count > 0 => {
+            log(&format!("Update failed earlier. Keeping {replicas}"));
+            log(ROLLBACK);
+        }
+        _ => {}
+    }
+}
+
+pub fn show(report: Report, template: &Template, healthy: usize, wanted: usize) {
+    let state = if template.has_health_check() {
+        "healthy"
+    } else {
+        "running"
+    };
+    for line in lines(report, template) {
+        log(&format!("{healthy}/{wanted} {state}  {line}"));
+    }
+}
+
+fn lines(report: Report, template: &Template) -> Vec<String> {
+    let line = match report {
+        Report::Changed(task) => messages::state(&task),
+        Report::Surplus(task) => format!(
+            "Killing the extra replica {} on {}",
+            task.id,
+            task.location()
+        ),
+        Report::Replaced(task) => {
+            format!("Killing the old replica {} on {}", task.id, task.location())
+        }
+        Report::Unreachable(task) | Report::Ended(task, None) => {
+            format!("{} is unreachable on {}", task.id, task.location())
+        }
+        Report::Ended(_, Some(status)) => return end(&status),
+        Report::Backoff(delay) => format!("Waiting {}s before the next launch", delay.as_secs()),
+        Report::Relaunching(task) => format!("{} did not start. Trying the stored image", task.id),
+        Report::StoredImage(task, cause) => messages::stored_image(&task, &cause),
+        Report::UpdateStarted(count) => return update_started(count, template),
+        Report::UpdateWaits(task) => format!(
+            "The update waits until the agent of {} on {} is active",
+            task.id,
+            task.location()
+        ),
+        Report::UpdateFailed(id) => {
+            let line = format!("Update failed at {id}. The old replicas stay");
+            return vec![line, ROLLBACK.to_owned()];
+        }
+        Report::UpdateComplete => "Update complete".to_owned(),
+    };
+    vec![line]
+}
+
+fn update_started(count: usize, template: &Template) -> Vec<String> {
+    let replicas = counted(count, "replica");
+    let mut lines = vec![format!(
+        "Updating {replicas} to version {}",
+        template.version
+    )];
+    if template.options.has_latest_image() && !template.options.pull {
+        lines.push("Each agent uses its stored image. For a new build, use a new tag".to_owned());
+    }
+    lines
+}
+
+fn end(status: &TaskStatus) -> Vec<String> {
+    let mut lines = vec![messages::end(status)];
+    let has_failed = status.state() == TaskState::TaskFailed || status.healthy == Some(false);
+    if status.reason() == Reason::ContainerLimitationMemory {
+        lines.push(messages::MORE_MEMORY.to_owned());
+    } else if has_failed && status.source() == Source::Executor {
+        lines.push(format!("See why: mesos task show {}", status.task_id.value));
+    }
+    lines
+}
