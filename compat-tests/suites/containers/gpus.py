@@ -13,6 +13,7 @@ from harness import cluster as clusters
 from harness import dockerd, images
 from harness.cgroups import why_not, why_not_v1
 from harness.docker_tasks import HOST_FILES
+from harness.cli import Mesos
 from harness.gpu_machine import MINORS, VERSION, gpu_machine, run
 from harness.gpu_tasks import ISOLATION, RESOURCES, gpu_agent, serve, with_gpus
 from harness.long import long
@@ -71,6 +72,15 @@ def test_two_tasks_cannot_open_each_others_gpu_also_after_a_restart(target, prog
         node.kill("b")
         node.start("c", 1)
         assert (node.gpus("a"), node.gpus("c")) == ({1}, {4})
+
+
+@long
+def test_mesos_run_gets_the_gpus_that_it_asks_for(target, programs, tmp_path):
+    with gpu_agent(target, programs, **TWO_GPUS) as node:
+        node.batch.scheduler.close()
+        mesos = Mesos(tmp_path, node.agent.master)
+        mesos("run --gpus 2 -- true")
+        assert [task["resources"]["gpus"] for task in mesos.json("task list --all")] == [2]
 
 
 # upstream: NvidiaGpuTest.ROOT_CGROUPS_NVIDIA_GPU_DefaultExecutorVerifyDeviceAccess

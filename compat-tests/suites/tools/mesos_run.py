@@ -3,6 +3,7 @@
 import json
 import signal
 import subprocess
+import tarfile
 import threading
 from pathlib import Path
 
@@ -12,8 +13,9 @@ from harness import cgroups, http
 from harness.cli import Mesos
 from harness.cluster import Cluster, OurAgent
 from harness.linux_agent import linux_agent
+from harness.long import long
 from harness.ports import free_port
-from harness.scripted_registry import Registry
+from harness.scripted_registry import Registry, layer, refusal
 from harness.tls import certificates, start  # noqa: F401
 from harness.waiting import eventually
 
@@ -43,6 +45,7 @@ def test_the_task_gets_its_resources_role_and_port(mesos):
     assert mesos("run --name sized --cpus 0.5 --mem 0.25GB --role dev --port 31555 -- printenv PORT") == "31555\n"
     (task,) = [task for task in mesos.json("task list --all") if task["name"] == "sized"]
     assert task["role"] == "dev"
+    assert {"key": "mesos.job", "value": "true"} in task["labels"]
     assert task["resources"].items() >= {"cpus": 0.5, "mem": 256, "ports": "[31555-31555]"}.items()
 
 
@@ -63,6 +66,46 @@ def test_a_health_command_sees_unpublished_variables_and_a_teardown_is_not_the_c
         assert "swordfish" not in http.get(cluster.master.address, "/state").text
         mesos("framework teardown run:checked --yes")
         assert process.wait(60) == 125
+
+
+def test_a_uri_is_executable_or_unpacked(mesos, tmp_path):
+    (tmp_path / "input").write_text("packed\n")
+    with tarfile.open(tmp_path / "data.tar", "w") as archive:
+        archive.add(tmp_path / "input", "input")
+
+    with Registry() as server:
+        server.script = lambda _: (200, [], b"#!/bin/sh\ncat input\n")
+        uris = f"--uri http://{server.address}/my.sh?key=a/b --uri {tmp_path}/data.tar"
+        assert mesos(f"run {uris} -- ./my.sh") == "packed\n"
+
+
+def test_what_does_not_reach_the_task_is_named(mesos):
+    words = ["mesos", "run", "--port", "80", "--port", "--", "./my.sh"]
+    done = subprocess.run(words, input="1\n", env=mesos.environment, capture_output=True, text=True,
+                          timeout=120)
+    assert done.returncode != 0
+    for text in ("task exec -i", "only the last --port", "Local files are not uploaded: use --uri"):
+        assert done.stderr.count(text) == 1, done.stderr
+
+
+@long
+def test_a_task_gets_its_grace_period(mesos):
+    script = "trap 'sleep 8; echo saved; exit' TERM; echo ready; sleep 600 & wait"
+    with mesos.running("run --grace-period 1m -- sh -c", script) as (process, wait):
+        wait("ready")
+        process.terminate()
+        wait("saved\n")
+
+
+@long
+def test_on_selects_agents_by_host_and_attribute(target, start_cluster, tmp_path):
+    site = start_cluster(target, hostname="localhost", attributes="rack:a;level:2")
+    mesos = Mesos(tmp_path, site.master.address)
+    assert mesos("run --on localhost --on rack:b --on rack:a --on level:2 -- echo yes") == "yes\n"
+
+    for options, text in [("--on rack:b", "compare --on"), ("--port 80", "listen on $PORT")]:
+        with mesos.running(f"run {options} -- true") as (_, wait):
+            wait(text)
 
 
 def test_a_gap_in_the_output_is_a_failure(mesos, tmp_path):
@@ -121,6 +164,33 @@ def test_a_slow_pull_is_reported_and_the_images_own_command_runs(tmp_path):
             assert process.wait(60) == 143
 
 
+@pytest.mark.ours_only("Apache agents set no HOME")
+@pytest.mark.skipif(bool(cgroups.why_not()), reason=str(cgroups.why_not()))
+def test_latest_is_pulled_again_and_the_images_settings_are_used_or_named(tmp_path):
+    flags = {"isolation": "filesystem/linux,docker/runtime", "image_providers": "docker",
+             "docker_store_dir": tmp_path / "store"}
+    account = layer({"etc/passwd": b"root:x:0:0::/admin:/bin/sh\n", "admin/.profile": b""})
+
+    with Registry() as registry, linux_agent(**flags) as node:
+        node.batch.scheduler.close()
+        mesos = Mesos(tmp_path, node.agent.master)
+        entrypoint = ["sh", "-c", "echo $0 $HOME"]
+        image = registry.publish("tool", registry.docker_manifest(Entrypoint=entrypoint))
+        words = ["--image", image, "--args", "--", "build"]
+        assert run(mesos, *words)[:2] == (0, b"build /mnt/mesos/sandbox\n")
+
+        manifest = registry.docker_manifest(account, Entrypoint=entrypoint, User="app")
+        registry.publish("tool", manifest)
+        _, output, errors = run(mesos, *words)
+        assert output == b"build /admin\n" and 'USER "app"' in errors
+        assert "add --args" in run(mesos, "--image", image, "--", "build")[2]
+
+        registry.script = lambda _: refusal(401, "authentication required")
+        _, output, errors = run(mesos, "--env", "HOME=/own", *words)
+        assert output == b"build /own\n" and "stored image, which may be old" in errors
+        assert "--docker_config" in mesos(f"run --image {image}:2", status=125)
+
+
 @pytest.mark.ours_only("no daemon is involved")
 @pytest.mark.parametrize("words, named", [
     ("", "COMMAND"), ("--replicas 3 -- true", "--name"), ("--name a/b -- true", "--name"), ("--name a --replicas 0 -- true", "--replicas"),
@@ -128,6 +198,10 @@ def test_a_slow_pull_is_reported_and_the_images_own_command_runs(tmp_path):
     ("--health-tcp -- true", "--port"), ("--health-retries 1 -- true", "--health-cmd"), ("-o json -- true", "--output"),
     ("--imgae x -- true", "--image"),
     ("nginx --image nginx", "[--image IMAGE] -- COMMAND"), ("busybox -- ls", "-- COMMAND"), ("--port -e PORT=80 -- true", "--port NUMBER"),
+    ("--uri ./my.sh -- true", "not uploaded"), ("--uri /a/x --uri /b/x -- true", "same file name"),
+    ("--on rack=a -- true", "rack:r1"), ("--gpus 0.5 -- true", "--gpus"),
+    ("--args -- true", "--image"), ("--pull -- true", "--image"),
+    ("--update -- true", "--replicas"), ("--grace-period 1y -- true", "7 days"),
 ])
 def test_bad_options_are_refused_by_name(tmp_path, words, named):
     assert named in Mesos(tmp_path, f"127.0.0.1:{free_port()}")(f"run {words}", status=1)

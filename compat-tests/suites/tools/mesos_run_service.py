@@ -1,10 +1,11 @@
-"""`mesos run --replicas` returns to exactly three replicas after each kind of failure, judged by their processes."""
+"""`mesos run --replicas` has exactly the wanted processes after each kind of failure and update."""
 
 import contextlib
 import os
 import re
 import shlex
 import signal
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,7 @@ from harness.failover import World
 from harness.long import long
 from harness.own_cluster import OwnCluster
 from harness.procedures import blocks
+from harness.takeover import RELEASED
 from harness.waiting import eventually, never
 
 pytestmark = pytest.mark.needs("mesos", *Cluster.HELPERS)
@@ -84,17 +86,24 @@ def cluster_with(target, daemons, tmp_path, stack):
     return start
 
 
+def labels_of(listed):
+    return {label["key"]: label["value"] for label in listed["labels"]}
+
+
 def test_replicas_are_spread_replaced_taken_over_and_torn_down(cluster_with):
     service, _ = cluster_with(3)
     service.start()
     assert len(set(service.settle().values())) == 3
-    assert all(task["name"] == "web" and task["labels"] == [{"key": "mesos.service", "value": "web"}] for task in service.tasks())
+    declared = {"mesos.service": "web", "mesos.service.replicas": "3"}
+    for task in service.tasks():
+        assert task["name"] == "web" and labels_of(task).items() >= declared.items()
     before = service.kill_one()
     assert len(set(before.values())) == 3
 
     service.process.kill()
     assert "different task options: --env, --mem." in service.refusal("--mem 64 --env A=1")
     assert "--role '*'" in service.refusal("--role other")
+    assert "exists with --user" in service.refusal("--update --user other")
     service.start()
     service.wait("3/3 healthy")
     assert service.settle() == before
@@ -105,6 +114,8 @@ def test_replicas_are_spread_replaced_taken_over_and_torn_down(cluster_with):
     assert set(service.processes()) == set(before)
     service.start("--replicas 2")
     assert set(service.settle(2)) < set(before)
+    (framework,) = http.get_json(service.leader().address, "/frameworks")["frameworks"]
+    assert labels_of(framework)["mesos.service.replicas.web"] == "2"
 
     service.mesos("framework teardown web --yes")
     assert service.process.wait(60) == 0
@@ -194,6 +205,15 @@ def test_a_returning_process_leaves_the_service_to_its_successor(cluster_with):
 
 
 @long
+def test_services_that_compete_for_offers_stay_spread(cluster_with, stack):
+    service, _ = cluster_with(2)
+    lines = [f"run --name shop-{letter} --replicas 2 -- sleep 900" for letter in "abcdefgh"]
+    for _, wait in [stack.enter_context(service.mesos.running(line)) for line in lines]:
+        wait("2/2 running")
+    assert len({(task["name"], task["slave_id"]) for task in service.tasks()}) == 16
+
+
+@long
 def test_a_drain_moves_the_replicas(cluster_with):
     service, nodes = cluster_with(2)
     service.start()
@@ -215,7 +235,7 @@ def test_the_command_of_the_manuals_unit_runs_without_a_login_environment(cluste
     service, (node,) = cluster_with(1)
     node.agent.directory.chmod(0o755)
     (tmp_path / "zk").write_text(node.master.address + "\n")
-    (unit,) = blocks("reference/run.md", "ini")
+    (unit,) = blocks("guides/services.md", "ini")
     line = re.findall("ExecStart=/usr/bin/mesos (.*)", unit.replace("\\\n", ""))[0]
     line = line.replace("/etc/mesos", str(tmp_path)).replace("$$PORT", "--bind 127.0.0.1 $PORT")
     service.mesos.environment = {"PATH": service.mesos.environment["PATH"]}
@@ -224,3 +244,118 @@ def test_the_command_of_the_manuals_unit_runs_without_a_login_environment(cluste
             assert start in wait("3/3 healthy")
             process.terminate()
             assert process.wait(60) == 0
+
+
+def restart(service, options):
+    service.process.kill()
+    service.process.wait()
+    service.start(options)
+
+
+def wait_with_replicas(service, text, counts):
+    """Waits for a line of the log, while the number of processes must be among `counts`."""
+    seen = set()
+
+    def is_logged():
+        seen.add(len(service.processes()))
+        return text in service.wait("")
+
+    eventually(is_logged, 240, text, interval=0.2)
+    assert seen <= counts, service.wait("")
+
+
+def test_a_broken_image_keeps_the_old_replica_and_a_good_version_replaces_it(cluster_with):
+    service, _ = cluster_with(1)
+    service.start("--replicas 1")
+    before = service.settle(1)
+
+    for text in ("Update failed at", "Update failed earlier"):
+        restart(service, "--replicas 1 --update --image broken:2")
+        service.wait(text)
+        assert service.settle(1) == before
+
+    restart(service, "--replicas 1 --update --env VERSION=3")
+    wait_with_replicas(service, "Update complete", {1, 2})
+    service.settle(1, without=before)
+
+
+@long
+@pytest.mark.parametrize("limit", ["port", "quota"])
+def test_without_room_a_broken_image_costs_one_replica_until_the_rollback(cluster_with, limit):
+    service, _ = cluster_with(3)
+    service.mesos("quota set web --limit mem:384")
+    options = "--update " + ("--port 31500" if limit == "port" else "--role web")
+    service.start(options)
+    before = service.settle()
+
+    restart(service, f"{options} --image broken:2")
+    wait_with_replicas(service, "Update failed", {2, 3})
+    restart(service, f"{options} --image broken:2")
+    never(lambda: len(service.processes()) != 2, 20)
+
+    restart(service, options)
+    assert len(set(service.settle()) & set(before)) == 2
+
+    restart(service, f"{options} --env VERSION=3")
+    wait_with_replicas(service, "Update complete", {2, 3})
+    assert len(set(service.settle(without=before).values())) == 3
+
+
+@long
+def test_an_update_and_its_failure_outlast_sigkill_and_failovers(target, daemons, tmp_path, stack):
+    world = World(daemons, target, "replicated_log", migrates=False)
+    service = Service(tmp_path, world.url, lambda: world.leader, stack)
+    service.start()
+    before = service.settle()
+
+    for text in ("is starting", "Killing the old replica", "is starting"):
+        restart(service, "--update --env VERSION=2")
+        wait_with_replicas(service, text, {3, 4})
+    world.next_leader()
+    wait_with_replicas(service, "Update complete", {3, 4})
+    after = service.settle(without=before)
+    assert len(list(tmp_path.glob("web.*"))) == 6
+
+    restart(service, "--update --image broken:3")
+    service.wait("Update failed")
+    service.process.kill()
+    world.next_leader()
+    restart(service, "--update --image broken:3")
+    service.wait("Update failed earlier")
+    assert service.settle() == after
+
+
+@long
+def test_the_last_release_and_this_one_take_over_each_others_services(cluster_with):
+    program = RELEASED / "mesos"
+    if not program.exists() or subprocess.run([program, "run", "-h"], capture_output=True).returncode:
+        pytest.skip("COMPAT_RELEASED is not 0.6.0 or later: scripts/compat sets it")
+    service, _ = cluster_with(2)
+    ours = service.mesos.environment
+    released = ours | {"PATH": f"{RELEASED}:{ours['PATH']}"}
+
+    service.mesos.environment = released
+    service.start()
+    before = service.settle()
+
+    service.mesos.environment = ours
+    for options in ("", "--update"):
+        restart(service, options)
+        assert "Updating" not in service.wait("3/3 healthy")
+        assert service.settle() == before
+
+    for text in ("Killing the old replica", "Update complete"):
+        restart(service, "--update --env VERSION=2")
+        wait_with_replicas(service, text, {3, 4})
+    after = service.settle(without=before)
+
+    service.mesos.environment = released
+    restart(service, "--env VERSION=2")
+    service.wait("3/3 healthy")
+    assert service.settle() == after
+    mixed = service.kill_one()
+
+    service.mesos.environment = ours
+    restart(service, "--update --env VERSION=2")
+    assert "Updating" not in service.wait("3/3 healthy")
+    assert service.settle() == mixed
