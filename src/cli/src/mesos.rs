@@ -13,6 +13,7 @@
 mod agent;
 pub mod cluster;
 mod commands;
+mod completion;
 mod copy;
 mod doctor;
 mod drain;
@@ -97,6 +98,9 @@ fn run(arguments: &[OsString]) -> Result<u8, Failure> {
     let words = arguments.get(1..).unwrap_or_default();
     if words.first().is_some_and(|word| word == "__autocomplete__") {
         return manual::autocomplete(&words[1..]).map(|()| 0);
+    }
+    if words.first().is_some_and(|word| word == completion::NAMES) {
+        return asynchronously(completion::print_names(&words[1..])).map(|()| 0);
     }
     programs::hand_over(&Arguments::command(), words)?;
     let Arguments { options, command } = match Arguments::try_parse_from(arguments) {

@@ -116,6 +116,8 @@ pub struct Framework<T = serde::de::IgnoredAny> {
     pub failover_timeout: Value,
     pub capabilities: Vec<String>,
     pub registered_time: f64,
+    #[serde(skip_serializing)]
+    pub reregistered_time: f64,
     pub unregistered_time: f64,
     pub used_resources: Amounts,
     pub offered_resources: Amounts,

@@ -155,6 +155,7 @@ impl ClusterState {
             subscribed: one.state == FrameworkState::Active,
             completed: one.state == FrameworkState::Completed,
             declared_replicas: declared::framework_replicas(one.labels.iter().map(Label::pair)),
+            declared_at: one.registered_time.max(one.reregistered_time),
             ..Default::default()
         });
         let registered = self.agents.iter().filter(|one| !one.pid.is_empty());
@@ -187,6 +188,7 @@ impl Task {
         };
         let reason = current
             .and_then(|status| v1::task_status::Reason::from_str_name(status.reason.as_ref()?));
+        let has_health_result = self.statuses.iter().any(|status| status.healthy.is_some());
         let mut observed = outcomes::Task {
             id: self.id.as_str().into(),
             name: self.name.as_str().into(),
@@ -194,8 +196,8 @@ impl Task {
             agent_id: self.slave_id.as_str().into(),
             state: mesos::TaskState::from_str_name(state.as_str())
                 .unwrap_or(mesos::TaskState::TaskUnknown),
-            has_health_check: self.health_check.is_present()
-                || self.statuses.iter().any(|status| status.healthy.is_some()),
+            has_health_check: self.health_check.is_present() || has_health_result,
+            has_health_result,
             healthy: current.and_then(|status| status.healthy),
             has_run: self
                 .statuses

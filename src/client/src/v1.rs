@@ -162,6 +162,7 @@ struct ListedFramework {
     active: bool,
     connected: bool,
     registered_time: Time,
+    reregistered_time: Time,
 }
 
 #[derive(Default, Deserialize)]
@@ -191,6 +192,7 @@ impl From<ListedFramework> for Framework {
             labels: info.labels.labels,
             active: listed.active,
             connected: listed.connected,
+            reregistered_time: listed.reregistered_time.seconds(),
             registered_time: listed.registered_time.seconds(),
             ..Self::default()
         }

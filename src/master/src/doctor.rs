@@ -15,6 +15,7 @@ mod limits;
 mod machines;
 mod masters;
 mod metrics;
+mod notable;
 mod observation;
 mod overdue;
 pub(crate) mod probe;

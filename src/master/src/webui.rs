@@ -18,7 +18,7 @@ const APP: BuiltIn = files!("app": "actions.js" "api.js" "cluster.js" "columns.j
     "launch.js" "model.js" "pages/agents.js" "pages/executor.js" "pages/frameworks.js" "pages/home.js" "pages/maintenance.js" "pages/offers.js"
     "pages/roles.js" "pages/sandbox.js" "pages/task.js" "relay.html" "sources.js" "stream.js" "table.js" "usage.js" "explain.js"
     "bars.js" "pages/services.js" "selection.js" "service.js"
-    "output.js" "pages/map.js" "pages/search.js");
+    "declared.js" "output.js" "pages/map.js" "pages/search.js");
 const ASSETS: BuiltIn = files!("assets": "mesos.css");
 
 /// Serves the UI that is installed in `directory` (`--webui_dir`), such as that of Apache Mesos; without one, ours.

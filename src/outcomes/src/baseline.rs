@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::index::Index;
+use crate::replicas::Replicas;
 use crate::streak::Tally;
-use crate::{Check, Observation, Question, Subject, Task, Verdict, replicas};
+use crate::{Check, Observation, Question, Subject, Task, Verdict};
 
 /// Migration snapshots store it, so a new field needs a default.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -36,12 +37,14 @@ impl Baseline {
         let index = Index::new(now);
         let mut services = BTreeMap::<_, BTreeMap<_, _>>::new();
         for ((framework, name), tasks) in &index.services {
-            let healthy = tasks.iter().filter(|task| index.is_healthy(task));
+            let healthy = tasks
+                .iter()
+                .filter(|task| index.is_healthy(task) && !task.declared_job);
             let recorded = Recorded {
                 healthy: healthy
                     .map(|task| (task.id.to_string(), task.agent_id.to_string()))
                     .collect(),
-                is_job: replicas::is_job(tasks),
+                is_job: Replicas::new(&index, framework, name, tasks).is_job(),
                 launches: Tally::of(tasks),
             };
             services

@@ -92,6 +92,9 @@ pub struct Check {
     pub since: Option<f64>,
     /// It did not work before the change either, so it does not count against the change.
     pub preexisting: bool,
+    /// It compares a service's replicas with a declared count, so the tasks are not jobs.
+    #[serde(skip)]
+    pub is_declared: bool,
 }
 
 impl Check {
@@ -110,6 +113,7 @@ impl Check {
             task: None,
             since: None,
             preexisting: false,
+            is_declared: false,
         }
     }
 

@@ -8,21 +8,65 @@ mod stalls;
 use std::collections::BTreeMap;
 
 use crate::index::Index;
+use crate::replicas::{self, Replicas};
 use crate::streak::{Streak, Tally};
-use crate::{Baseline, Cause, Check, Condition, Task, replicas};
+use crate::{Baseline, Cause, Check, Condition, Task, recovery};
 
 /// Fewer failures than this are never a pattern.
-const FEWEST: usize = 3;
+pub(crate) const FEWEST: usize = 3;
 /// The accepted probability of a false alarm.
 const CHANCE: f64 = 0.001;
-/// A crash loop is over when a later task has run for this long, and twice as long as the last one that failed.
-const RECOVERED_SECONDS: f64 = 30.0;
 /// Jobs fail too often, in whatever order, if this many fail for each one that succeeds.
 const HOPELESS: usize = 5;
 /// This many failures in a row speak against a framework whose tasks all have different names.
 const FRAMEWORK_STREAK: usize = 8;
 /// The fewest in a row that speak against a service that used to work.
 const SERVICE_STREAK: usize = 5;
+
+/// The recent tasks of a service, in all frameworks with one name.
+#[derive(Default)]
+struct Recent<'a> {
+    tasks: Vec<&'a Task<'a>>,
+    is_declared: bool,
+}
+
+impl Recent<'_> {
+    fn is_job(&self) -> bool {
+        !self.is_declared && replicas::is_job(&self.tasks)
+    }
+
+    /// Removes the crashes from which the service has recovered.
+    fn forget_old_crashes(&mut self, now: f64, before: Option<&Baseline>) {
+        // A job that keeps running proves nothing.
+        if self.is_job() || !recovery::crashes_are_over(&self.tasks, now) {
+            return;
+        }
+
+        // A replica from before a change does not show that launches still work.
+        if let Some(before) = before {
+            let mut later = self.tasks.clone();
+            later.retain(|task| task.started > before.time);
+            if Tally::of(&later).failed > 0 && !recovery::crashes_are_over(&later, now) {
+                return;
+            }
+        }
+
+        self.tasks
+            .retain(|task| task.condition() != Condition::Crashed);
+    }
+}
+
+/// Whether a declared service was scaled to zero or torn down, which ends its failures.
+fn is_withdrawn(index: &Index<'_>, service: &Replicas<'_>) -> bool {
+    let framework = index.frameworks.get(service.framework);
+    let was_declared = framework
+        .is_some_and(|one| one.declared_replicas.contains_key(service.name))
+        || service
+            .tasks
+            .iter()
+            .any(|task| task.declared_replicas.is_some());
+    service.wanted == Some(0) || was_declared && index.is_completed(service.framework)
+}
 
 pub(crate) fn assess(index: &Index<'_>, before: Option<&Baseline>) -> Vec<Check> {
     let mut checks = agents::assess(index, before);
@@ -33,28 +77,31 @@ pub(crate) fn assess(index: &Index<'_>, before: Option<&Baseline>) -> Vec<Check>
         checks.extend(stalls::assess(index));
     }
     // By the framework's name, because a scheduler that is run once for each job gets a new ID each time.
-    let mut frameworks = BTreeMap::<_, BTreeMap<_, Vec<_>>>::new();
-    for ((framework, name), tasks) in &index.services {
+    let mut frameworks = BTreeMap::<_, BTreeMap<_, Recent<'_>>>::new();
+    for service in replicas::all(index).filter(|service| !is_withdrawn(index, service)) {
         let services = frameworks
-            .entry(index.framework_name(framework))
+            .entry(index.framework_name(service.framework))
             .or_default();
-        services
-            .entry(name)
-            .or_default()
-            .extend(tasks.iter().copied().filter(|task| index.is_recent(task)));
+        let recent = services.entry(service.name).or_default();
+        recent.is_declared |= service.wanted.is_some();
+        recent
+            .tasks
+            .extend(service.tasks.iter().filter(|task| index.is_recent(task)));
     }
-    for services in frameworks.into_values() {
+    for mut services in frameworks.into_values() {
+        for recent in services.values_mut() {
+            recent.forget_old_crashes(index.now.time, before);
+        }
+
         let known = checks.len();
         checks.extend(
             services
                 .iter()
-                .filter_map(|(name, tasks)| crash_loop(index, name, tasks, before)),
+                .filter_map(|(name, recent)| crash_loop(index, name, recent, before)),
         );
         if checks.len() == known && services.len() > 1 {
-            checks.extend(all_fail(
-                index,
-                &services.into_values().flatten().collect::<Vec<_>>(),
-            ));
+            let tasks: Vec<_> = services.into_values().flat_map(|one| one.tasks).collect();
+            checks.extend(all_fail(index, &tasks));
         }
     }
     checks.extend(index.frameworks.values().filter_map(|one| {
@@ -81,9 +128,10 @@ fn has_turned(tasks: &[&Task<'_>], streak: &Streak<'_>) -> bool {
 fn crash_loop<'a>(
     index: &Index<'a>,
     name: &str,
-    tasks: &[&'a Task<'a>],
+    recent: &Recent<'a>,
     before: Option<&Baseline>,
 ) -> Option<Check> {
+    let tasks = recent.tasks.as_slice();
     let (now, tally) = (index.now.time, Tally::of(tasks));
     if tally.failed < FEWEST {
         return None;
@@ -100,17 +148,13 @@ fn crash_loop<'a>(
         .fold(now, f64::min);
     let streak = Streak::of(tasks, now);
     let is_looping = has_turned(tasks, &streak)
-        || if replicas::is_job(tasks) {
+        || if recent.is_job() {
             tally.failed >= HOPELESS * (tally.succeeded + 1) && streak.length() > 0
         } else {
-            let enough = RECOVERED_SECONDS.max(2.0 * (last.updated - last.started));
-            let recovered = with(Condition::Healthy)
-                .any(|task| task.started > last.updated && now - task.started > enough);
-            !recovered
-                && tally.failed
-                    > with(Condition::Healthy)
-                        .filter(|task| task.started > began - 1.0)
-                        .count()
+            tally.failed
+                > with(Condition::Healthy)
+                    .filter(|task| task.started > began - 1.0)
+                    .count()
         };
     is_looping.then(|| {
         let detail = format!(

@@ -5,8 +5,9 @@
 //!
 //! | [`Question`] | Module |
 //! |---|---|
-//! | Does each service have as many healthy replicas as before? | `replicas` |
+//! | Does each service have as many healthy replicas as it has [`declared`], or had before? | `replicas` |
 //! | Do launches succeed, on each agent and for each service? | `launches`, [`exits`] |
+//! | Are a service's failures over? | `recovery` |
 //! | Is each scheduler subscribed, and is anything offered to it? | `schedulers` |
 //! | Can the masters lose one more and still write? | `quorum` |
 //! | What could not be seen? | `visibility` |
@@ -38,23 +39,28 @@ mod index;
 mod launches;
 mod observation;
 mod quorum;
+mod recovery;
 mod replicas;
+pub mod runbooks;
 mod schedulers;
 pub mod service;
 mod streak;
+mod summary;
 mod task;
 mod visibility;
 
 pub use baseline::Baseline;
 pub use check::{Assessment, Cause, Check, Question, Subject, Verdict};
 pub use observation::{Agent, Framework, Gap, Observation, Quorum};
-pub use replicas::{Service, services};
+pub use summary::{Service, services};
 pub use task::{Condition, Task, brief};
 
 use index::Index;
 
 /// Tasks that ended longer ago than this say nothing about the present.
 pub const WINDOW_SECONDS: f64 = 600.0;
+/// The time for a replica to recover, or for its scheduler to launch one.
+pub const RECOVERY_SECONDS: f64 = 30.0;
 
 /// What works and what does not, without knowledge of an earlier state.
 pub fn assess(now: &Observation<'_>) -> Assessment {

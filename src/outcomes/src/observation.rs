@@ -32,6 +32,8 @@ pub struct Framework<'a> {
     pub completed: bool,
     /// The counts that its labels declare, by service. See [`crate::declared`].
     pub declared_replicas: BTreeMap<String, usize>,
+    /// When it last subscribed or changed its labels, or 0.
+    pub declared_at: f64,
     /// Whether it has suppressed offers in all its roles.
     pub suppressed: Option<bool>,
     /// By this leader: the metric `master/frameworks/NAME/ID/offers/sent`.

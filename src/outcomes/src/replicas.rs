@@ -1,76 +1,94 @@
-//! Does each service have as many healthy replicas as before?
+//! Does each service have as many healthy replicas as it wants?
 //!
-//! Mesos does not know how many replicas a scheduler wants. A replica that finished, or that was killed on request, is therefore not missed.
+//! Unless a service declares that number, it is guessed: a replica that finished, or that was
+//! killed on request, is not missed.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+mod comparison;
+mod shortage;
 
 use proto::mesos::TaskState;
-use serde::Serialize;
 
-use crate::baseline::Recorded;
+pub(crate) use self::comparison::compare;
 use crate::index::Index;
-use crate::{Baseline, Cause, Check, Condition, Observation, Question, Subject, Task, Verdict};
+use crate::{Cause, Check, Condition, Question, Task, Verdict, recovery};
 
-/// The tasks of one service, counted.
-#[derive(Clone, Debug, Serialize)]
-pub struct Service {
-    pub name: String,
-    pub framework_id: String,
-    pub framework_name: String,
-    /// Otherwise its name is a guess.
-    pub labeled: bool,
-    /// One of its tasks has finished by itself.
-    pub presumed_job: bool,
-    /// The tasks that are starting or running.
-    pub replicas: usize,
-    pub healthy: usize,
-    /// The agents that have a replica.
-    pub agents: usize,
-    /// The tasks that failed within [`crate::WINDOW_SECONDS`].
-    pub recent_failures: usize,
-    /// What [`crate::assess`] finds wrong with it.
-    pub problems: Vec<String>,
+/// One service.
+pub(crate) struct Replicas<'a> {
+    pub(crate) framework: &'a str,
+    pub(crate) name: &'a str,
+    /// Live and ended ones, without declared jobs.
+    pub(crate) tasks: Vec<&'a Task<'a>>,
+    pub(crate) wanted: Option<usize>,
 }
 
-/// All services, including those whose tasks have ended.
-pub fn services(now: &Observation<'_>) -> Vec<Service> {
-    let index = Index::new(now);
-    let mut problems = BTreeMap::<_, Vec<_>>::new();
-    for check in crate::assess_index(&index).blocking() {
-        problems
-            .entry(check.subject.clone())
-            .or_default()
-            .push(check.detail.clone());
-    }
-    let mut services = Vec::new();
-    for ((framework, name), tasks) in &index.services {
-        let live: Vec<_> = tasks.iter().filter(|task| task.is_live()).collect();
-        let agents: HashSet<_> = live.iter().map(|task| &task.agent_id).collect();
-        let failures = tasks
-            .iter()
-            .filter(|task| task.condition() == Condition::Crashed && index.is_recent(task));
-        let mut problems = problems
-            .remove(&index.subject(framework, name))
-            .unwrap_or_default();
-        if !live.is_empty() && !index.is_subscribed(framework) {
-            problems.push("its scheduler is not subscribed".to_owned());
+impl<'a> Replicas<'a> {
+    pub(crate) fn new(
+        index: &Index<'_>,
+        framework: &'a str,
+        name: &'a str,
+        tasks: &[&'a Task<'a>],
+    ) -> Self {
+        let mut tasks = tasks.to_vec();
+        tasks.retain(|task| !task.declared_job);
+        Self {
+            framework,
+            name,
+            wanted: index.wanted(framework, name, &tasks),
+            tasks,
         }
-        services.push(Service {
-            name: name.clone(),
-            framework_id: framework.to_string(),
-            framework_name: index.framework_name(framework).to_owned(),
-            labeled: tasks.iter().any(|task| task.service_label.is_some()),
-            presumed_job: is_job(tasks),
-            replicas: live.len(),
-            healthy: live.iter().filter(|task| index.is_healthy(task)).count(),
-            agents: agents.len(),
-            recent_failures: failures.count(),
-            problems,
-        });
     }
-    services
+
+    pub(crate) fn is_job(&self) -> bool {
+        self.wanted.is_none() && is_job(&self.tasks)
+    }
+
+    fn live(&self) -> impl Iterator<Item = &'a Task<'a>> {
+        self.tasks.iter().copied().filter(|task| task.is_live())
+    }
+
+    fn oldest(&self, condition: Condition) -> Option<&'a Task<'a>> {
+        self.live()
+            .filter(|task| task.condition() == condition)
+            .min_by(|a, b| a.started.total_cmp(&b.started))
+    }
+
+    /// Ended tasks count only if none is live, because an update can remove the check.
+    pub(crate) fn is_health_checked(&self) -> bool {
+        let is_down = self.live().next().is_none();
+        let mut current = self.tasks.iter().filter(|task| is_down || task.is_live());
+        current.any(|task| task.has_health_check || task.has_health_result)
+    }
+
+    /// Without a health check, Mesos knows only that a replica runs.
+    fn count(&self, working: usize, expected: usize) -> String {
+        let state = if self.is_health_checked() {
+            "healthy"
+        } else {
+            "running"
+        };
+        format!("{working} of {expected} replicas are {state}")
+    }
 }
 
+/// The services that have a task or a declared count.
+pub(crate) fn all<'a>(index: &'a Index<'a>) -> impl Iterator<Item = Replicas<'a>> {
+    let launched = (index.services.iter())
+        .map(|((framework, name), tasks)| Replicas::new(index, framework, name, tasks));
+
+    let declared = index.frameworks.iter().flat_map(|(id, framework)| {
+        let names = framework.declared_replicas.keys();
+        names.map(move |name| (*id, name))
+    });
+    let unlaunched = declared
+        .filter(|(framework, name)| !index.services.contains_key(&(*framework, name.to_string())))
+        .map(|(framework, name)| Replicas::new(index, framework, name, &[]));
+
+    launched
+        .chain(unlaunched)
+        .filter(|service| !service.tasks.is_empty() || service.wanted.is_some())
+}
+
+/// The guess for tasks that declare nothing: one of them has finished by itself.
 pub(crate) fn is_job(tasks: &[&Task<'_>]) -> bool {
     tasks
         .iter()
@@ -78,14 +96,9 @@ pub(crate) fn is_job(tasks: &[&Task<'_>]) -> bool {
 }
 
 pub(crate) fn assess(index: &Index<'_>) -> Vec<Check> {
-    let current = index
-        .services
-        .iter()
-        .filter(|((framework, _), _)| !index.is_completed(framework));
-    current
-        .filter_map(|((framework, name), tasks)| {
-            judge(index, index.subject(framework, name), tasks)
-        })
+    all(index)
+        .filter(|service| !index.is_completed(service.framework))
+        .filter_map(|service| judge(index, &service))
         .collect()
 }
 
@@ -140,203 +153,58 @@ fn unreplaced<'a>(index: &Index<'_>, tasks: &[&'a Task<'a>]) -> Vec<&'a Task<'a>
     lost
 }
 
-fn judge<'a>(index: &Index<'a>, subject: Subject, tasks: &[&'a Task<'a>]) -> Option<Check> {
-    let lost = unreplaced(index, tasks);
-    let live = || tasks.iter().copied().filter(|task| task.is_live());
-    let (healthy, all) = (
-        live().filter(|task| index.is_healthy(task)).count(),
-        live().count() + lost.len(),
-    );
-    let count = format!("{healthy} of {all} replicas are healthy");
-    let oldest = |condition| {
-        live()
-            .filter(|task| task.condition() == condition)
-            .min_by(|a, b| a.started.total_cmp(&b.started))
-    };
-    let place =
-        |task: &'a Task<'a>| format!("{count}; task {} on {}", task.id, index.hostname(task));
-    Some(if let Some(task) = oldest(Condition::Unhealthy) {
-        Check::failed(
-            subject,
-            Cause::Unhealthy,
-            format!("{} fails its health check", place(task)),
-        )
-        .shown_by(task, task.updated)
-    } else if let Some(task) = lost.first() {
-        let detail = format!("{} was not replaced after {}", place(task), task.ending());
-        Check::failed(subject, Cause::NotRelaunched, detail).shown_by(task, task.updated)
-    } else if let Some(task) = live().find(|task| index.is_cut_off(task)) {
-        Check::new(
-            Question::Replicas,
-            subject,
-            Verdict::Unknown,
-            format!("{} is out of contact", place(task)),
-        )
-    } else if healthy == 0 {
-        let task = oldest(Condition::Starting)?;
-        Check::new(
-            Question::Replicas,
-            subject,
-            Verdict::NotTested,
-            format!("{} is still starting", place(task)),
-        )
-        .shown_by(task, task.started)
-    } else {
-        Check::new(Question::Replicas, subject, Verdict::Passed, count)
-    })
-}
-
-pub(crate) fn compare<'a>(index: &Index<'a>, before: &'a Baseline) -> Vec<Check> {
-    // Release 0.5.0 recorded labeled tasks under their guessed names.
-    let mut relabeled = HashMap::<_, Vec<_>>::new();
-    for task in &index.now.tasks {
-        if task
-            .service_label
-            .as_ref()
-            .is_some_and(|label| *label != task.guessed_service())
-        {
-            relabeled
-                .entry((&*task.framework_id, task.guessed_service()))
-                .or_default()
-                .push(task);
-        }
-    }
-    let mut checks = Vec::new();
-    for (framework, services) in &before.services {
-        for (name, recorded) in services.iter().filter(|(_, one)| !one.healthy.is_empty()) {
-            let key = (framework.as_str(), name.clone());
-            let mut tasks = index.services.get(&key).cloned().unwrap_or_default();
-            if let Some(labeled) = relabeled.get(&key)
-                && labeled
-                    .iter()
-                    .any(|task| recorded.healthy.contains_key(&*task.id))
-            {
-                tasks.extend(labeled);
-            }
-            let tasks = tasks.as_slice();
-            let subject = index.subject(framework, name);
-            checks.push(if index.is_completed(framework) {
-                Check::new(
-                    Question::Replicas,
-                    subject,
-                    Verdict::NotTested,
-                    "its framework has ended",
-                )
-            } else if (recorded.is_job || is_job(tasks))
-                && !is_job_in_doubt(index, recorded, tasks, before.time)
-            {
-                Check::new(
-                    Question::Replicas,
-                    subject,
-                    Verdict::NotTested,
-                    "its tasks are jobs that finish",
-                )
-            } else {
-                compare_service(index, subject, recorded, tasks, before.time)
-            });
-        }
-    }
-    checks
-}
-
-fn has_reregistered(index: &Index<'_>, task: &Task<'_>, since: f64) -> bool {
-    let agent = index.agents.get(&*task.agent_id);
-    agent.is_some_and(|agent| agent.registered > since)
-}
-
-/// A presumed job may be a service, one of whose replicas once exited with 0. If it has lost a task on a reregistered agent, it is
-/// compared as a service until another task finishes.
-fn is_job_in_doubt(
-    index: &Index<'_>,
-    recorded: &Recorded,
-    tasks: &[&Task<'_>],
-    since: f64,
-) -> bool {
-    let is_lost = |task: &&Task<'_>| {
-        matches!(task.condition(), Condition::Crashed | Condition::Displaced)
-            && recorded.healthy.contains_key(&*task.id)
-            && has_reregistered(index, task, since)
-    };
-    let has_finished =
-        |task: &&Task<'_>| task.condition() == Condition::Finished && task.updated > since;
-    tasks.iter().any(is_lost) && !tasks.iter().any(has_finished)
-}
-
-fn compare_service<'a>(
-    index: &Index<'a>,
-    subject: Subject,
-    recorded: &Recorded,
-    tasks: &[&'a Task<'a>],
-    since: f64,
-) -> Check {
-    // A scheduler may reuse an ID. The live task comes last, and so overrides the others.
-    let (live, ended): (Vec<&Task<'_>>, Vec<_>) = tasks.iter().partition(|task| task.is_live());
-    let by_id: HashMap<_, _> = ended
-        .iter()
-        .chain(&live)
-        .map(|task| (&*task.id, *task))
-        .collect();
-    let is_released = |task: &Task<'_>| match task.condition() {
-        // A restart of its agent can make a replica exit with 0.
-        Condition::Finished => task.may_be_job() || !has_reregistered(index, task, since),
-        condition => condition == Condition::Stopped,
-    };
-    let (mut expected, mut unseen) = (recorded.healthy.len(), 0);
-    for id in recorded.healthy.keys() {
-        match by_id.get(id.as_str()) {
-            Some(task) if is_released(task) => expected -= 1,
-            Some(task) if !index.is_cut_off(task) => {}
-            _ => unseen += 1,
-        }
-    }
-    let healthy = live.iter().filter(|task| index.is_healthy(task)).count();
-    let count = format!("{healthy} of {expected} replicas are healthy");
-    if healthy >= expected {
-        return Check::new(Question::Replicas, subject, Verdict::Passed, count);
-    }
-    if healthy + unseen >= expected {
-        return Check::new(
-            Question::Replicas,
-            subject,
-            Verdict::Unknown,
-            format!("{count}; the leader does not know the state of {unseen}"),
-        );
-    }
-    let latest = |condition| {
-        let alike = tasks.iter().filter(|task| {
-            task.condition() == condition && (task.is_live() || task.updated > since)
-        });
-        alike.max_by(|a, b| a.updated.total_cmp(&b.updated))
-    };
-    let (cause, task, fate) = if let Some(task) = latest(Condition::Unhealthy) {
-        (Cause::Unhealthy, task, "fails its health check".to_owned())
-    } else if let Some(task) = latest(Condition::Starting) {
-        (Cause::Starting, task, "is not healthy yet".to_owned())
-    } else if let Some(task) = latest(Condition::Crashed)
-        .or(latest(Condition::Displaced))
-        .or(latest(Condition::Finished).filter(|task| !task.may_be_job()))
-    {
-        let cause = if recorded.healthy.contains_key(&*task.id) {
-            Cause::NotRelaunched
-        } else {
-            Cause::Starting
-        };
-        (cause, task, format!("ended with {}", task.ending()))
-    } else {
-        return Check::failed(
-            subject,
-            Cause::NotRelaunched,
-            format!("{count}; no replacement is under way"),
-        );
-    };
-    Check::failed(
-        subject,
-        cause,
-        format!(
-            "{count}; task {} on {} {fate}",
-            task.id,
-            index.hostname(task)
+fn judge<'a>(index: &Index<'a>, service: &Replicas<'a>) -> Option<Check> {
+    let lost = match service.wanted {
+        Some(_) => Vec::new(),
+        None => unreplaced(
+            index,
+            &recovery::without_attempts(&service.tasks, index.now.time),
         ),
-    )
-    .shown_by(task, task.updated)
+    };
+    let healthy = service.live().filter(|task| index.is_healthy(task)).count();
+    let expected = service
+        .wanted
+        .unwrap_or_else(|| service.live().count() + lost.len());
+    let count = service.count(healthy, expected);
+    let subject = index.subject(service.framework, service.name);
+
+    if let Some(task) = service.oldest(Condition::Unhealthy) {
+        let detail = format!("{count}; {} fails its health check", index.locate(task));
+        return Some(Check::failed(subject, Cause::Unhealthy, detail).shown_by(task, task.updated));
+    }
+
+    if let Some(check) = shortage::judge(index, service, &count) {
+        return Some(check);
+    }
+
+    if let Some(task) = lost.first() {
+        let place = index.locate(task);
+        let detail = format!("{count}; {place} was not replaced after {}", task.ending());
+        let check = Check::failed(subject, Cause::NotRelaunched, detail);
+        return Some(check.shown_by(task, task.updated));
+    }
+
+    if let Some(task) = service.live().find(|task| index.is_cut_off(task)) {
+        let detail = format!("{count}; {} is out of contact", index.locate(task));
+        return Some(Check::new(
+            Question::Replicas,
+            subject,
+            Verdict::Unknown,
+            detail,
+        ));
+    }
+
+    if healthy < service.wanted.unwrap_or(1) {
+        let task = service.oldest(Condition::Starting)?;
+        let detail = format!("{count}; {} is still starting", index.locate(task));
+        let check = Check::new(Question::Replicas, subject, Verdict::NotTested, detail);
+        return Some(check.shown_by(task, task.started));
+    }
+
+    Some(Check::new(
+        Question::Replicas,
+        subject,
+        Verdict::Passed,
+        count,
+    ))
 }

@@ -26,6 +26,9 @@ pub struct Task<'a> {
     pub healthy: Option<bool>,
     /// Whether any status was TASK_RUNNING.
     pub has_run: bool,
+    /// Whether any status had the result of a health check. A check reports no failure during its
+    /// grace period.
+    pub has_health_result: bool,
     /// The time of the first status, or 0.
     pub started: f64,
     /// The time of the last status, or 0. For an unhealthy task, that of the first failed check, if known.
@@ -111,6 +114,11 @@ impl Task<'_> {
 
     pub(crate) fn ran(&self) -> bool {
         self.has_run || matches!(self.state, TaskState::TaskRunning | TaskState::TaskFinished)
+    }
+
+    /// Whether it got past its start. Masters keep only the latest result of a health check.
+    pub(crate) fn has_started_up(&self) -> bool {
+        self.ran() && (self.has_health_result || !self.has_health_check)
     }
 
     /// Whether the agent could not start it. A failure that its executor reports is the task's own.

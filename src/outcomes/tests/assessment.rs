@@ -1,5 +1,10 @@
 //! Small clusters with known outcomes, and long runs of random failures.
 
+#[path = "assessment/declared.rs"]
+mod declared;
+#[path = "assessment/recovery.rs"]
+mod recovery;
+
 use outcomes::{
     Agent, Baseline, Cause, Framework, Gap, Observation, Question, Task, Verdict, assess, brief,
     compare,

@@ -239,7 +239,7 @@ impl Command {
             }
             Self::Config(Config::Clusters) => settings::clusters(options),
             Self::Config(Config::Plugins) => manual::groups(options),
-            Self::Completions { shell } => manual::completions(shell),
+            Self::Completions { shell } => super::completion::script(shell),
             Self::Man { directory } => manual::write_pages(&directory),
         }?;
         Ok(0)

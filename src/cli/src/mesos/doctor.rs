@@ -4,6 +4,8 @@ mod history;
 
 use std::time::Duration;
 
+use clap::builder::PossibleValuesParser;
+use outcomes::runbooks;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
@@ -26,19 +28,8 @@ pub const UNKNOWN: u8 = 3;
 #[derive(clap::Args)]
 pub struct Doctor {
     /// Ignore the findings with these IDs
-    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = [
-        "no_leader", "quorum_lost", "quorum_wrong", "masters_missing", "dead_agents", "version_skew",
-        "certificate_expiring", "disk_filling", "crash_loop", "quota_unmet", "offers_hoarded",
-        "updates_unacknowledged", "reservations_unusable", "volumes_unusable", "zookeeper_unreachable",
-        "masters_unreachable", "master_behind", "clock_skew", "disk_read_only", "plugins_down",
-        "agents_refused", "agents_unresponsive", "agents_flapping", "launches_failing",
-        "frameworks_disconnected", "kills_overdue", "launches_overdue", "drains_overdue",
-        "maintenance_due", "containers_stuck", "frameworks_starved", "subroles_outside_quota",
-        "schedulers_refused", "frameworks_removed", "frameworks_flapping", "offers_blocked",
-        "launches_rejected", "work_stalled", "services_unhealthy", "hosts_unmatched",
-        "agents_unused", "quota_too_low", "volumes_hidden", "credentials_without_secret",
-        "volumes_unmounted",
-    ])]
+    #[arg(long, value_name = "ID", value_delimiter = ',')]
+    #[arg(value_parser = PossibleValuesParser::new(runbooks::findings()))]
     ignore: Vec<String>,
     /// Also list the findings of this period, such as 12h, including those that have cleared
     #[arg(long, value_name = "DURATION", value_parser = super::time::duration)]
@@ -64,6 +55,8 @@ struct Finding {
     #[serde(default)]
     objects: Vec<serde_json::Value>,
     remedy: String,
+    #[serde(default)]
+    runbook: String,
 }
 
 #[derive(Default, Deserialize, Serialize)]
@@ -106,6 +99,14 @@ impl Report {
                 _ => failure,
             }
                 })?;
+
+        // Masters of release 0.6 and earlier name no runbooks.
+        for finding in &mut report.findings {
+            if finding.runbook.is_empty() {
+                finding.runbook = runbooks::path(&finding.id);
+            }
+        }
+
         let has = |id| report.findings.iter().any(|finding| finding.id == id);
         (report.quorum_lost, report.has_no_members) =
             (has("quorum_lost"), has("zookeeper_unreachable"));
@@ -191,6 +192,7 @@ impl Report {
             summary: summary.to_owned(),
             evidence: failures.iter().map(ToString::to_string).collect(),
             objects: Vec::new(),
+            runbook: runbooks::path("no_leader"),
             remedy: "Check --master and the network from this machine. If ZooKeeper or the masters are down, start them. Tasks keep running meanwhile.".to_owned(),
         };
         self.findings.insert(0, finding);
@@ -228,6 +230,7 @@ impl Report {
                 .iter()
                 .try_for_each(|line| say(&format!("  - {line}")))?;
             say(&format!("  Remedy: {}", finding.remedy))?;
+            say(&format!("  Runbook: {}", finding.runbook))?;
         }
         output::heading(&format!("{}.", counted(self.findings.len(), "finding")))?;
         self.not_checked

@@ -143,12 +143,22 @@ pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(),
             ToString::to_string,
         ))?;
     }
-    life.launch = launch.ok();
+    let silence = match launch {
+        Ok(time) => {
+            life.launch = Some(time);
+            None
+        }
+        Err(failure) => Some(failure).filter(|failure| failure.kind == Kind::Unreachable),
+    };
     life.task.launch_phase = phase;
     let has_failed = !life.task.is_current() && life.task.state != TaskState::Finished;
     // A failed check logs its output there.
     if has_failed || life.task.health() == health(Some(false)) {
-        match end_of_stderr(cluster, &life.task, route).await {
+        let stderr = match silence {
+            Some(failure) => Err(failure),
+            None => end_of_stderr(cluster, &life.task, route).await,
+        };
+        match stderr {
             Ok(text) => life.stderr = Some(text),
             Err(failure) => note(&failure.and("The task's stderr is left out").to_string()),
         }

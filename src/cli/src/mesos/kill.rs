@@ -88,7 +88,9 @@ impl Kill {
     pub async fn run(&self, mut cluster: Cluster) -> Result<(), Failure> {
         check_route(&cluster, self.force).await?;
         let snapshot = cluster.snapshot().await?;
-        let chosen = self.choose(&snapshot)?;
+        let chosen = self
+            .choose(&snapshot)
+            .map_err(|failure| self.advise(failure))?;
         let (running, ended): (Vec<_>, Vec<_>) =
             chosen.iter().partition(|task| may_run(task, &snapshot));
         let others = if self.force {
@@ -128,6 +130,16 @@ impl Kill {
             })?;
         }
         report.finish()
+    }
+
+    /// In `--wait 5m`, the duration is read as one more task.
+    fn advise(&self, failure: Failure) -> Failure {
+        match self.tasks.iter().find(|word| time::duration(word).is_ok()) {
+            Some(word) if self.wait == Some(None) && failure.kind == Kind::NotFound => {
+                failure.and(&format!("For a time limit, write --wait={word}"))
+            }
+            _ => failure,
+        }
     }
 
     /// `others` end with the chosen tasks.

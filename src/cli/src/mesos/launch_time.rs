@@ -1,6 +1,7 @@
 //! Where the launch of a task spent its time, as its agent tells.
 
 use std::fmt;
+use std::time::Duration;
 
 use libprocess::http::percent_encode;
 use serde::de::DeserializeOwned;
@@ -12,6 +13,8 @@ use super::model::Task;
 use super::{Failure, Kind};
 
 pub const ENDPOINT: &str = "/task-launch";
+/// The default limit. A paused agent still accepts connections, and these details are optional.
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Seconds in each phase.
 #[derive(Default, Deserialize, Serialize)]
@@ -54,7 +57,9 @@ pub async fn ask<T: DeserializeOwned>(
     route: Route,
     query: &str,
 ) -> Result<T, Failure> {
-    let (server, behind) = route.to_agent(cluster, agent).await?;
+    let (mut server, behind) = route.to_agent(cluster, agent).await?;
+    server.access.timeout.get_or_insert(TIMEOUT);
+
     let path = match behind {
         Some(id) => format!(
             "/master/agent-proxy?agent_id={}&endpoint={ENDPOINT}&{query}",

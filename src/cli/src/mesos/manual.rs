@@ -8,18 +8,11 @@ use clap::{Command, CommandFactory as _};
 use super::Failure;
 use super::commands::Arguments;
 use super::options::Options;
-use super::output::{print, say};
+use super::output::say;
 use super::table::Table;
 
 /// These pages belong to the daemons.
 const DAEMONS: [&str; 2] = ["mesos-master", "mesos-agent"];
-
-/// `mesos completions`.
-pub fn completions(shell: clap_complete::Shell) -> Result<(), Failure> {
-    let mut script = Vec::new();
-    clap_complete::generate(shell, &mut Arguments::command(), "mesos", &mut script);
-    print(&script)
-}
 
 /// `mesos man`.
 pub fn write_pages(directory: &Path) -> Result<(), Failure> {

@@ -7,7 +7,7 @@ use super::output::escaped;
 use super::{Failure, Kind, terminal};
 
 /// How many candidates an error lists.
-const LISTED: usize = 8;
+pub const LISTED: usize = 8;
 
 pub trait Named {
     const NOUN: &str;

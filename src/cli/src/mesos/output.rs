@@ -133,7 +133,9 @@ pub fn style(title: &str, value: &str) -> Style {
     }
     match value.trim_start_matches("TASK_") {
         "" | "FINISHED" | "completed" => Style::new(),
-        "RUNNING" | "active" | "healthy" | "registered" => AnsiColor::Green.on_default(),
+        "RUNNING" | "running" | "active" | "healthy" | "registered" => {
+            AnsiColor::Green.on_default()
+        }
         "FAILED" | "ERROR" | "LOST" | "DROPPED" | "UNREACHABLE" | "GONE" | "GONE_BY_OPERATOR"
         | "unhealthy" | "unreachable" | "disconnected" | "gone" | "down" => {
             AnsiColor::Red.on_default()

@@ -18,7 +18,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 #[derive(clap::Args)]
 pub struct File {
     /// Framework ID
-    #[arg(long)]
+    #[arg(long, value_name = "ID")]
     framework: String,
     /// Task ID
     #[arg(long)]

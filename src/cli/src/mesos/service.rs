@@ -4,7 +4,7 @@ use outcomes::Observation;
 use serde::Serialize;
 
 use super::cluster::{Cluster, Snapshot};
-use super::model::{Task, name_and_id, name_or};
+use super::model::{AgentState, Task, name_and_id, name_or};
 use super::names::{self, Named};
 use super::options::Options;
 use super::output::{self, Format, note};
@@ -15,7 +15,7 @@ use super::{Failure, Kind, task};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// List the services that have a replica or a problem
+    /// List the services that have or want a replica, or have a problem
     #[command(after_help = "Example: mesos service list --framework marathon")]
     List {
         /// Include services whose tasks have all ended
@@ -49,9 +49,10 @@ struct Service {
 
 impl From<outcomes::Service> for Service {
     fn from(summary: outcomes::Service) -> Self {
+        let expected = summary.wanted.unwrap_or(summary.replicas);
         let state = match (summary.problems.is_empty(), summary.replicas) {
+            (true, _) if summary.healthy < expected.max(summary.replicas) => "starting",
             (true, 0) => "completed",
-            (true, replicas) if summary.healthy < replicas => "starting",
             (true, _) => "healthy",
             (false, 0) => "down",
             (false, _) => "unhealthy",
@@ -73,14 +74,26 @@ impl Named for Service {
         &self.summary.name
     }
     fn is_current(&self) -> bool {
-        self.summary.replicas > 0 || !self.summary.problems.is_empty()
+        self.summary.replicas > 0 || self.expected() > 0 || !self.summary.problems.is_empty()
     }
     fn detail(&self) -> String {
-        format!("{}  {}", self.summary.framework_name, self.state)
+        format!("{}  {}", self.summary.framework_name, self.state_in_words())
     }
 }
 
 impl Service {
+    fn expected(&self) -> usize {
+        self.summary.wanted.unwrap_or(self.summary.replicas)
+    }
+
+    /// Scripts match the value in JSON, which calls replicas without a health check healthy.
+    fn state_in_words(&self) -> &'static str {
+        match self.state {
+            "healthy" if !self.summary.health_checked => "running",
+            state => state,
+        }
+    }
+
     fn kind(&self) -> &'static str {
         if self.summary.presumed_job {
             "job"
@@ -135,6 +148,26 @@ async fn state(cluster: &Cluster) -> Result<Snapshot, Failure> {
     }
 }
 
+/// A replica that the leader does not show looks like a missing one.
+async fn warn_of_unseen_tasks(cluster: &Cluster, state: &Snapshot) {
+    if state
+        .agents
+        .iter()
+        .any(|agent| agent.state == AgentState::Recovering)
+    {
+        note("Warning: replicas on agents that have not reregistered are not counted.");
+    }
+
+    // ACLs do not filter the metric.
+    let Ok(metrics) = cluster.master.metrics().await else {
+        return;
+    };
+    let visible = state.tasks.iter().filter(|task| task.is_current()).count();
+    if metrics.count("master/tasks_running") > Some(visible as u64) {
+        note("Warning: ACLs seem to hide tasks from you. Hidden replicas are not counted.");
+    }
+}
+
 async fn read(cluster: &Cluster, framework: Option<&str>) -> Result<Vec<Service>, Failure> {
     let time = cluster.master.leader_time().await?;
     let state = state(cluster).await?;
@@ -146,6 +179,13 @@ async fn read(cluster: &Cluster, framework: Option<&str>) -> Result<Vec<Service>
         let framework = names::find(&state.frameworks, typed)?;
         services.retain(|service| service.framework_id == framework.id);
     }
+    if services
+        .iter()
+        .any(|one| one.wanted > Some(one.replicas) && !one.problems.is_empty())
+    {
+        warn_of_unseen_tasks(cluster, &state).await;
+    }
+
     services.sort_by(|a, b| (&a.name, &a.framework_name).cmp(&(&b.name, &b.framework_name)));
     Ok(services.into_iter().map(Service::from).collect())
 }
@@ -156,7 +196,7 @@ fn table(services: &[Service]) -> Table {
             "Name",
             "Framework",
             "State",
-            "Healthy",
+            "Replicas",
             "Agents",
             "Failures",
         ],
@@ -167,8 +207,8 @@ fn table(services: &[Service]) -> Table {
         table.row(&[
             &summary.name,
             &name_or(&summary.framework_name, &summary.framework_id),
-            &service.state,
-            &format!("{}/{}", summary.healthy, summary.replicas),
+            &service.state_in_words(),
+            &format!("{}/{}", summary.healthy, service.expected()),
             &summary.agents,
             &summary.recent_failures,
             &service.kind(),
@@ -226,10 +266,14 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
             &name_and_id(&summary.framework_name, &summary.framework_id),
         ),
         ("Kind", &service.kind()),
-        ("State", &service.state),
+        ("State", &service.state_in_words()),
         (
-            "Healthy",
-            &format!("{} of {}", summary.healthy, summary.replicas),
+            if summary.health_checked {
+                "Healthy"
+            } else {
+                "Running"
+            },
+            &format!("{} of {}", summary.healthy, service.expected()),
         ),
         ("Agents", &summary.agents),
         ("Addresses", &addresses.join(", ")),

@@ -115,7 +115,10 @@ async fn find(cluster: &Cluster, task: &str, framework: Option<&str>, types: &[&
     let absent = || Failure::new(format!("Unable to find running task '{task}' from leading master '{}'", cluster.master.address()));
     let task = match cluster.find_task(task, framework, Prefix::Confirm).await {
         Ok(task) if task.state != model::TaskState::Running => return Err(absent().and(&format!("Its state is {}", task.state))),
-        Err(failure) if matches!(failure.kind, Kind::NotFound | Kind::NotConfirmed) => return Err(absent().and(&failure.to_string())),
+        Err(failure) if matches!(failure.kind, Kind::NotFound | Kind::NotConfirmed) => {
+            let advice = super::task::choose_replica(cluster, task, framework).await;
+            return Err(advice.unwrap_or_else(|| absent().and(&failure.to_string())));
+        }
         found => found?,
     };
     if task.container_type().as_deref().is_some_and(|kind| !types.contains(&kind)) {

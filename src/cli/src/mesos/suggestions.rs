@@ -49,7 +49,8 @@ const HABITS: [(&str, &[&str], &str); 9] = [
     (
         "service",
         &["scale", "update"],
-        "if 'mesos run' started the service, stop that command and repeat it with another --replicas",
+        "if 'mesos run' started the service, stop that command and repeat it with another \
+         --replicas, or with --update and the new options",
     ),
     ("service", &["logs"], "use 'mesos task logs --all SERVICE'"),
     (

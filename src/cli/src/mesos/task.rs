@@ -8,6 +8,7 @@ use super::launch_phase;
 use super::model::{LaunchPhase, Task, TaskState, name_or};
 use super::names::{self, Named as _};
 use super::options::Options;
+use super::output::{counted, escaped};
 use super::table::Table;
 use super::task_output::{Source, Streams};
 use super::watch::Watch;
@@ -199,6 +200,43 @@ async fn logs(cluster: &Cluster, which: &Which, all: bool, source: Source) -> Re
         Ok(task) => sandbox::logs(cluster, &task, &source).await,
         Err(failure) => Err(replicas::suggest_all(cluster, &which.task, failure).await),
     }
+}
+
+/// The error for a command that needs one running task, if the typed name is that of a service.
+pub async fn choose_replica(
+    cluster: &Cluster,
+    typed: &str,
+    framework: Option<&str>,
+) -> Option<Failure> {
+    let Snapshot {
+        frameworks,
+        mut tasks,
+        ..
+    } = cluster.snapshot().await.ok()?;
+    tasks.retain(|task| {
+        task.state == TaskState::Running && (task.name == typed || task.service == typed)
+    });
+    if let Some(typed) = framework {
+        let framework = names::find(&frameworks, typed).ok()?;
+        tasks.retain(|task| task.framework_id == framework.id);
+    }
+
+    // An ID that several frameworks use needs --framework instead.
+    if tasks.len() < 2 || tasks.iter().any(|task| task.id == typed) {
+        return None;
+    }
+
+    let mut lines = vec![format!(
+        "'{typed}' has {}. Run the command again with one of these IDs instead of '{typed}':",
+        counted(tasks.len(), "running task")
+    )];
+    for task in tasks.iter().take(names::LISTED) {
+        lines.push(escaped(&format!("  {}  on {}", task.id, task.hostname)));
+    }
+    if tasks.len() > names::LISTED {
+        lines.push("  ...".to_owned());
+    }
+    Some(Failure::new(lines.join("\n")))
 }
 
 async fn list(cluster: &Cluster, filter: &Filter) -> Result<String, Failure> {

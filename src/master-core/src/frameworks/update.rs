@@ -27,7 +27,11 @@ impl Master {
             .filter(|offer| self.state.offers.get(*offer).is_some_and(|offer| !roles.contains(&offer.role)))
             .cloned()
             .collect();
+        let wall = self.now.wall;
         if let Some(framework) = self.framework_mut(id) {
+            if framework.info.labels != info.labels {
+                framework.labels_changed = wall;
+            }
             framework.capabilities = FrameworkCapabilities::new(&info);
             framework.roles = roles.clone();
             framework.info = Arc::new(info);

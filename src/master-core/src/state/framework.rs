@@ -116,6 +116,8 @@ pub struct Framework {
     /// 0 for one that is recovered.
     pub registered_time: WallTime,
     pub reregistered_time: WallTime,
+    /// Or 0. `mesos doctor` gives the scheduler time to launch the replicas that they declare.
+    pub labels_changed: WallTime,
     /// Set when completed.
     pub unregistered_time: Option<WallTime>,
 
@@ -176,6 +178,7 @@ impl Framework {
             failover_deadline: None,
             registered_time: WallTime::default(),
             reregistered_time: WallTime::default(),
+            labels_changed: WallTime::default(),
             unregistered_time: None,
             tasks: OrdMap::new(),
             unacknowledged: OrdSet::new(),

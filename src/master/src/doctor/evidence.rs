@@ -1,10 +1,9 @@
 //! One line of a finding, and the object that it is about.
 
 use master_core::state::{Agent, Framework, Task};
-use outcomes::declared::is_task_key;
-use proto::numbers::mesos::{label, labels};
 use serde::Serialize;
 
+use super::observation::read_definition;
 use crate::views::viewer::Viewer;
 
 /// What the web UI links to.
@@ -59,22 +58,28 @@ impl Object {
         Self::new("framework", &framework.id, &framework.info.name).of_user(&framework.info.user)
     }
 
-    pub(super) fn task(framework: &Framework, task: &Task) -> Self {
+    /// A service's framework, for a finding that no task shows.
+    pub(super) fn service(framework: &Framework, service: String) -> Self {
         Self {
-            service: Some(outcomes::service::of(
-                service_label(task),
-                task_name(task),
-                task.id.as_str(),
-            )),
+            service: Some(service),
             framework_name: Some(format!(
                 "{:.100} {:.100}",
                 framework.info.user, framework.info.name
             )),
-            framework_user: Some(framework.info.user.clone()),
+            framework_id: Some(framework.id.to_string()),
+            ..Self::framework(framework)
+        }
+    }
+
+    pub(super) fn task(framework: &Framework, task: &Task) -> Self {
+        let (observed, _) = read_definition(task);
+        Self {
+            kind: "task",
+            id: task.id.to_string(),
+            name: observed.name.to_string(),
             task_user: Some(task.user().unwrap_or(&framework.info.user).to_owned()),
-            framework_id: Some(task.framework_id.to_string()),
             agent_id: Some(task.agent_id.to_string()),
-            ..Self::new("task", &task.id, task_name(task))
+            ..Self::service(framework, observed.service())
         }
     }
 
@@ -114,28 +119,6 @@ impl Object {
             ..Evidence::from(text)
         }
     }
-}
-
-pub(super) fn task_name(task: &Task) -> &str {
-    task.fields()
-        .string(proto::numbers::mesos::task::NAME)
-        .unwrap_or_default()
-}
-
-/// The keys and values of the labels that `outcomes` reads.
-pub(super) fn declarations(task: &Task) -> impl Iterator<Item = (&str, &str)> {
-    let list = task.fields().message(proto::numbers::mesos::task::LABELS);
-    let all = list.unwrap_or_default().messages(labels::LABELS);
-    all.filter_map(|mut fields| {
-        let key = fields.string(label::KEY).filter(|key| is_task_key(key))?;
-        Some((key, fields.string(label::VALUE)?))
-    })
-}
-
-pub(super) fn service_label(task: &Task) -> Option<&str> {
-    declarations(task)
-        .find(|(key, value)| *key == outcomes::service::LABEL && !value.is_empty())
-        .map(|(_, value)| value)
 }
 
 #[derive(Clone, Serialize)]

@@ -1,32 +1,19 @@
 //! The master's state as the input of the assessment of outcomes.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 
-use master_core::State;
 use master_core::state::{Framework, Task};
-use outcomes::service::fingerprint;
-use outcomes::{Condition, Observation, WINDOW_SECONDS};
+use master_core::{Fields, State};
+use outcomes::Observation;
 use proto::mesos::TaskState;
-use proto::numbers::mesos::{task, task_status as status};
+use proto::numbers::mesos::{label, labels, task, task_status as status};
 
-use super::evidence::{declarations, service_label, task_name};
 use super::scene::Scene;
-use super::{blocked, schedulers};
+use super::{blocked, notable, schedulers};
 
 pub(super) fn all_frameworks(state: &State) -> impl Iterator<Item = &Framework> {
     let completed = state.completed_frameworks.iter().map(|(_, one)| one);
     state.frameworks.values().chain(completed).map(|one| &**one)
-}
-
-/// Completed, unreachable and live ones, in that order.
-fn tasks_of(framework: &Framework) -> impl Iterator<Item = &Task> {
-    let unreachable = framework.unreachable_tasks.iter().map(|(_, task)| task);
-    framework
-        .completed_tasks
-        .iter()
-        .chain(unreachable)
-        .chain(framework.tasks.values())
-        .map(|task| &**task)
 }
 
 /// By the clock of the task's agent; 0 without a status.
@@ -36,14 +23,21 @@ pub(super) fn last_update_time(task: &Task) -> f64 {
         .unwrap_or_default()
 }
 
-fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
+/// Reads all but the statuses, in one pass over the encoded task. The cursor is at the statuses.
+pub(super) fn read_definition(task: &Task) -> (outcomes::Task<'_>, Fields<'_>) {
+    let mut fields = task.fields();
+    let name = fields.string(task::NAME).unwrap_or_default();
+    fields.below(task::STATUSES);
+    let statuses = fields;
+    let list = fields.message(task::LABELS).unwrap_or_default();
+
     let mut observed = outcomes::Task {
         id: task.id.as_str().into(),
-        name: task_name(task).into(),
+        name: name.into(),
         framework_id: task.framework_id.as_str().into(),
         agent_id: task.agent_id.as_str().into(),
         state: task.state,
-        has_health_check: task.fields().bytes(task::HEALTH_CHECK).is_some(),
+        has_health_check: fields.bytes(task::HEALTH_CHECK).is_some(),
         started: if task.first_status_time > 0.0 {
             task.first_status_time
         } else {
@@ -51,14 +45,26 @@ fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
         },
         ..Default::default()
     };
-    for (key, value) in declarations(task) {
-        observed.read_label(key, value);
+
+    for mut fields in list.messages(labels::LABELS) {
+        let key = fields.string(label::KEY).unwrap_or_default();
+        if outcomes::declared::is_task_key(key) {
+            observed.read_label(key, fields.string(label::VALUE).unwrap_or_default());
+        }
     }
-    for mut fields in task.statuses() {
+    (observed, statuses)
+}
+
+pub(super) fn read_statuses<'a>(
+    observed: &mut outcomes::Task<'a>,
+    statuses: Fields<'a>,
+    shows_messages: bool,
+) {
+    for mut fields in statuses.messages(task::STATUSES) {
         let state = fields.integer(status::STATE);
         observed.has_run |= state == Some(TaskState::TaskRunning as i32);
         // Statuses trail the state while the scheduler has not acknowledged them.
-        let is_current = state == Some(task.state as i32);
+        let is_current = state == Some(observed.state as i32);
         observed.message = fields
             .string(status::MESSAGE)
             .filter(|_| shows_messages && is_current)
@@ -66,6 +72,7 @@ fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
             .into();
         observed.updated = fields.double(status::TIMESTAMP).unwrap_or_default();
         observed.healthy = fields.integer(status::HEALTHY).map(|healthy| healthy != 0);
+        observed.has_health_result |= observed.healthy.is_some();
         observed.source = fields
             .integer(status::SOURCE)
             .and_then(|source| source.try_into().ok());
@@ -74,6 +81,12 @@ fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
             .filter(|_| is_current)
             .and_then(|reason| reason.try_into().ok());
     }
+}
+
+pub(super) fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
+    let (mut observed, statuses) = read_definition(task);
+    read_statuses(&mut observed, statuses, shows_messages);
+
     if let Some(since) = task
         .unhealthy_since
         .filter(|_| task.state == TaskState::TaskRunning)
@@ -83,28 +96,14 @@ fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
     observed
 }
 
-fn service_fingerprint(task: &Task) -> u64 {
-    fingerprint(service_label(task).unwrap_or_else(|| task_name(task)))
-}
-
-/// Leaves out the services whose tasks have all been healthy for long. They are most of a large cluster, and cannot fail a check.
-fn notable_tasks<'a>(scene: &Scene<'a>) -> Vec<outcomes::Task<'a>> {
-    let all = || all_frameworks(scene.visible).flat_map(tasks_of);
-    let eventful = all().filter(|task| {
-        task.state != TaskState::TaskRunning
-            || observe_task(task, false).condition() != Condition::Healthy
-    });
-    let eventful: HashSet<_> = eventful.map(service_fingerprint).collect();
-    if eventful.is_empty() {
-        return Vec::new();
-    }
-    let notable = all().filter(|task| {
-        scene.time() - task.first_status_time < WINDOW_SECONDS
-            || eventful.contains(&service_fingerprint(task))
-    });
-    notable
-        .map(|task| observe_task(task, scene.reader.shows_messages))
-        .collect()
+/// A new leader gives schedulers time to subscribe and to launch.
+fn declared_at(scene: &Scene<'_>, framework: &Framework) -> f64 {
+    let elected = scene.state.elected_time.unwrap_or_default();
+    let subscribed = framework.registered_time.max(framework.reregistered_time);
+    subscribed
+        .max(framework.labels_changed)
+        .max(elected)
+        .as_secs_f64()
 }
 
 fn declared_replicas(framework: &Framework) -> BTreeMap<String, usize> {
@@ -122,15 +121,13 @@ pub(super) fn observe<'a>(scene: &Scene<'a>) -> Observation<'a> {
         subscribed: framework.connected() && framework.active,
         completed: framework.unregistered_time.is_some(),
         declared_replicas: declared_replicas(framework),
+        declared_at: declared_at(scene, framework),
         offers_blocked: blocked::describe(scene, framework),
         launches_rejected: schedulers::rejections(scene, framework),
         ..Default::default()
     });
-    let tasks = if scene.skips_tasks {
-        Vec::new()
-    } else {
-        notable_tasks(scene)
-    };
+    let mut frameworks: Vec<_> = frameworks.collect();
+    let tasks = notable::tasks(scene, &mut frameworks);
     let agents = scene
         .state
         .agents
@@ -145,7 +142,7 @@ pub(super) fn observe<'a>(scene: &Scene<'a>) -> Observation<'a> {
         });
     Observation {
         time: scene.time(),
-        frameworks: frameworks.collect(),
+        frameworks,
         agents: agents.collect(),
         tasks,
         ..Default::default()

@@ -36,6 +36,8 @@ pub(super) struct Finding {
     /// The lines that are about an object, also those that `evidence` only counts.
     pub(super) objects: Vec<Evidence>,
     remedy: &'static str,
+    /// The page of the manual that has the steps.
+    runbook: String,
 }
 
 #[derive(Default, Serialize)]
@@ -117,6 +119,7 @@ impl Report {
                 evidence,
                 objects,
                 remedy,
+                runbook: outcomes::runbooks::path(id),
             });
         }
     }

@@ -16,6 +16,10 @@ use super::scene::{Scene, counted, named};
 const SETTLING: Duration = Duration::from_secs(10);
 const ATTEMPTS: u32 = 3;
 const SUBSCRIPTIONS: u32 = 5;
+/// The time within which a running scheduler subscribes again.
+const RECONNECTION: Duration = Duration::from_secs(60);
+/// The protocol's refusal of a completed framework.
+const REMOVED: &str = "Framework has been removed";
 
 /// Whether the attempts have lasted, and the next one is not long overdue.
 pub(super) fn persist(scene: &Scene<'_>, attempts: &Attempts) -> bool {
@@ -78,6 +82,20 @@ pub(super) fn check(report: &mut Report, scene: &Scene<'_>) {
     flapping(report, scene);
 }
 
+/// A teardown only closes an HTTP scheduler's connection. The scheduler learns why when it
+/// subscribes once more. Any further attempt shows that it is stuck.
+fn only_learned_of_teardown(scene: &Scene<'_>, name: &str, rejection: &Rejection) -> bool {
+    let attempts = &rejection.attempts;
+    let earliest = scene.time() - (scene.since(attempts.first) + RECONNECTION).as_secs_f64();
+
+    let completed = scene.state.completed_frameworks.iter();
+    let teardowns = completed.filter(|(_, framework)| {
+        let removed = framework.unregistered_time.unwrap_or_default();
+        framework.info.name == name && !framework.timed_out && removed.as_secs_f64() > earliest
+    });
+    &*rejection.message == REMOVED && attempts.count as usize <= teardowns.count()
+}
+
 fn refused(report: &mut Report, scene: &Scene<'_>, connected: &HashMap<&str, &Framework>) {
     let trouble = &scene.state.trouble;
     // A driver does not retry a refused subscription, so one is enough.
@@ -88,7 +106,8 @@ fn refused(report: &mut Report, scene: &Scene<'_>, connected: &HashMap<&str, &Fr
             let (attempts, user) = (&rejection.attempts, rejection.user.as_deref()?);
             let lasts = attempts.continue_at(scene.now.instant)
                 && scene.since(attempts.first) >= SETTLING
-                && !connected.contains_key(&**name);
+                && !connected.contains_key(&**name)
+                && !only_learned_of_teardown(scene, name, rejection);
             (lasts && scene.reader.viewer.sees_users(Some(user), None)).then(|| {
                 Object::new("framework", "", name)
                     .of_user(user)

@@ -11,6 +11,7 @@ use master_core::ids::TaskId;
 use master_core::state::{Framework, Task};
 use master_core::{Instant, State};
 use outcomes::{Condition, Observation, Question, Verdict, WINDOW_SECONDS};
+use proto::mesos::FrameworkInfo;
 
 use super::observation::{all_frameworks, observe};
 use super::scene::Scene;
@@ -20,6 +21,8 @@ const VALIDITY: Duration = Duration::from_secs(600);
 
 /// Identifies the tasks of one framework. The core copies what it shares before it changes it, so equal addresses mean equal contents.
 struct Version {
+    /// Its labels declare how many replicas it wants.
+    info: Arc<FrameworkInfo>,
     live: OrdMap<TaskId, Arc<Task>>,
     last_completed: Option<Arc<Task>>,
     unreachable: usize,
@@ -28,6 +31,7 @@ struct Version {
 impl Version {
     fn of(framework: &Framework) -> Self {
         Self {
+            info: framework.info.clone(),
             live: framework.tasks.clone(),
             last_completed: framework.completed_tasks.newest().cloned(),
             unreachable: framework.unreachable_tasks.len(),
@@ -38,6 +42,7 @@ impl Version {
 impl PartialEq for Version {
     fn eq(&self, other: &Self) -> bool {
         self.live.ptr_eq(&other.live)
+            && Arc::ptr_eq(&self.info, &other.info)
             && self.last_completed.as_ref().map(Arc::as_ptr)
                 == other.last_completed.as_ref().map(Arc::as_ptr)
             && self.unreachable == other.unreachable
@@ -51,6 +56,8 @@ fn versions(state: &State) -> Vec<Version> {
 /// Proof that the tasks are settled.
 pub(super) struct Settled {
     versions: Vec<Version>,
+    /// Replicas are not counted while the leader waits for agents.
+    has_all_agents: bool,
     expires: Instant,
 }
 
@@ -66,12 +73,15 @@ impl Settled {
         });
         (all_run && stays_in_order(observe(scene))).then(|| Self {
             versions: versions(scene.state),
+            has_all_agents: scene.state.recovered_agents.is_empty(),
             expires: scene.now.instant + VALIDITY,
         })
     }
 
     pub(super) fn holds(&self, state: &State, now: Instant) -> bool {
-        now < self.expires && self.versions == versions(state)
+        now < self.expires
+            && self.has_all_agents == state.recovered_agents.is_empty()
+            && self.versions == versions(state)
     }
 }
 

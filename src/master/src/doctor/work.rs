@@ -2,7 +2,7 @@
 
 use master_core::ids::{FrameworkId, TaskId};
 use master_core::state::Framework;
-use outcomes::{Assessment, Cause, Check, Question, Subject, Verdict};
+use outcomes::{Assessment, Cause, Check, Question, RECOVERY_SECONDS, Subject, Verdict};
 
 use super::evidence::{Evidence, Object};
 use super::observation::observe;
@@ -10,9 +10,7 @@ use super::report::Severity::Warning;
 use super::report::{Report, span};
 use super::scene::Scene;
 
-/// The time for a replica to recover, or for its scheduler to replace it.
-const RECOVERY_SECONDS: f64 = 30.0;
-/// The time for the first replica of a service to become healthy.
+/// The time for a replica to become healthy.
 const STARTUP_SECONDS: f64 = 600.0;
 
 pub(super) struct Work<'a> {
@@ -60,17 +58,20 @@ impl<'a> Work<'a> {
             })
     }
 
-    /// The object of a service is the task that shows its failure.
+    /// The object of a service is the task that shows its failure, or else its framework.
     fn object(&self, check: &Check) -> Option<Object> {
         match &check.subject {
             Subject::Cluster => None,
             Subject::Agent { id, hostname } => Some(Object::new("agent", id, hostname)),
             Subject::Framework { id, .. } => self.framework(id).map(Object::framework),
-            Subject::Service { framework_id, .. } => {
-                let (framework, id) = (
-                    self.framework(framework_id)?,
-                    TaskId::from(check.task.as_deref()?),
-                );
+            Subject::Service {
+                framework_id, name, ..
+            } => {
+                let framework = self.framework(framework_id)?;
+                let Some(id) = check.task.as_deref().map(TaskId::from) else {
+                    return Some(Object::service(framework, name.clone()));
+                };
+
                 let live = framework
                     .tasks
                     .get(&id)
@@ -161,9 +162,10 @@ impl<'a> Work<'a> {
         report.add(
             "services_unhealthy",
             Warning,
-            "Replicas of these services are unhealthy, or were lost and not replaced.",
+            "Replicas of these services are unhealthy or missing.",
             lasting,
-            "Run 'mesos task show TASK'. If no replacement starts, run 'mesos explain offers FRAMEWORK' and read the scheduler's log.",
+            "Run 'mesos service show SERVICE' and 'mesos task show TASK'. If a replica is not \
+             launched, run 'mesos explain offers FRAMEWORK' and read the scheduler's log.",
         );
     }
 }

@@ -14,7 +14,8 @@ const LABELS = new Map([['dead_agents', 'no contact']])
 const doctor = () => want('doctor', () => master('doctor'), PAUSE)
 export const findings = () => (doctor().error ? [] : doctor().value?.findings ?? [])
 
-function linkTo({ kind, id, framework_id: framework }, text) {
+function linkTo({ kind, id, framework_id: framework, service }, text) {
+  if (kind === 'framework' && service) return link(['frameworks', id, 'services', service], text)
   if (kind === 'role') return link(['roles'], text, { 'roles.filter': id })
   const place = { agent: ['agents', id], framework: ['frameworks', id], task: ['frameworks', framework, 'tasks', id] }[kind]
   return place?.every(Boolean) ? link(place, text) : undefined
@@ -29,18 +30,19 @@ function position(text, name) {
 
 // A line of evidence, in which the name of its object is a link.
 function line({ evidence: text, ...object }) {
-  const name = (object.kind === 'task' ? [object.id, object.name] : [object.name, object.id]).find((one) => position(text, one) >= 0)
+  const name = (object.kind === 'task' ? [object.id, object.name] : [object.service, object.name, object.id]).find((one) => position(text, one) >= 0)
   const anchor = linkTo(object, name ?? (object.name || object.id))
   if (!anchor) return h('li', {}, text)
   const at = position(text, name)
   return h('li', {}, name ? [text.slice(0, at), anchor, text.slice(at + name.length)] : [text, ' (', anchor, ')'])
 }
 
-function finding({ id, severity, summary, remedy }, lines) {
+function finding({ id, severity, summary, remedy, runbook }, lines) {
   const [first, rest] = [lines.slice(0, FIRST_LINES), lines.slice(FIRST_LINES)]
   return h('div', { id: `finding-${id}-${severity}`, class: `notice finding ${severity}` },
     h('strong', {}, severity === 'critical' ? 'Critical: ' : 'Warning: ', summary), h('ul', {}, first.map(line)),
-    rest.length > 0 && h('details', {}, h('summary', {}, 'More'), h('ul', {}, rest.map(line))), remedy)
+    rest.length > 0 && h('details', {}, h('summary', {}, 'More'), h('ul', {}, rest.map(line))), remedy,
+    runbook && h('div', { class: 'quiet' }, `Runbook: ${runbook}`))
 }
 
 // Each line of a finding with its object, if it has one. Several objects may have the same text.

@@ -1,8 +1,13 @@
 // Tasks and frameworks, from the operator API's state and events or from /frameworks. Both get the shapes of the latter.
 
 const ACTIVE = new Set(['TASK_STAGING', 'TASK_STARTING', 'TASK_RUNNING', 'TASK_KILLING', 'TASK_UNREACHABLE'])
+const LIVE = new Set(['TASK_STAGING', 'TASK_STARTING', 'TASK_RUNNING'])
 
 export const isActive = (task) => ACTIVE.has(task.state)
+export const isLive = (task) => LIVE.has(task.state)
+export const changedAt = (task) => task.statuses.at(-1)?.timestamp ?? 0
+export const hasFailed = ({ state, statuses }) => state === 'TASK_FAILED' || state === 'TASK_ERROR'
+  || (state === 'TASK_KILLED' && statuses.at(-1)?.healthy === false)
 export const seconds = (time) => Number(time?.nanoseconds ?? 0) / 1e9
 export const taskKey = (framework, task) => `${framework}/${task}`
 
@@ -25,6 +30,7 @@ const task = (t) => ({
 
 const framework = ({ framework_info: info, ...f }) => ({
   ...info, id: info.id.value, capabilities: (info.capabilities ?? []).map(({ type }) => type), active: f.active, connected: f.connected, recovered: f.recovered,
+  labels: info.labels?.labels,
   registered_time: seconds(f.registered_time), reregistered_time: seconds(f.reregistered_time), unregistered_time: seconds(f.unregistered_time),
 })
 

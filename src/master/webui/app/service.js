@@ -1,9 +1,10 @@
 // The service that a task is a replica of. Mesos has no such field, so it comes from a label, or is guessed from the task's name.
 // This mirrors service.rs and drain/groups.rs of the crate `outcomes`, because tasks arrive by the event stream, also from Apache masters; the suite `triage` compares the two.
+import { isJob } from './declared.js'
 import { tally } from './format.js'
+import { isLive } from './model.js'
 
 const LABEL = 'mesos.service'
-const LIVE = new Set(['TASK_STAGING', 'TASK_STARTING', 'TASK_RUNNING'])
 const UUID = /[\da-f]{8}(?:[-_][\da-f]{4}){3}[-_][\da-f]{12}/gi
 const MARK = '\0' // stands for a UUID
 const WORD = /[-._ :/#]+([^-._ :/#]*)|^([^-._ :/#]+)/g
@@ -79,7 +80,7 @@ function possibleServices(tasks) {
 
 // The services that have all their working replicas on this agent, the largest first. `isRunning` excludes unhealthy tasks and those out of contact.
 export function outages({ tasks, frameworks }, agent, isRunning) {
-  const live = tasks.filter((task) => LIVE.has(task.state))
+  const live = tasks.filter((task) => isLive(task) && !isJob(task))
   const affected = new Set(live.filter((task) => task.slave_id === agent).map(serviceOf))
   const related = live.filter((task) => affected.has(serviceOf(task)))
   const namesakeKey = (task) => JSON.stringify([frameworks.get(task.framework_id)?.name, serviceOf(task)])

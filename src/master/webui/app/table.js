@@ -47,7 +47,9 @@ export function plainTable(columns, rows, { empty = 'None', head = (c) => h('th'
 }
 
 // `sort` is the name of a column, with "-" before it for descending order. The column `then` orders rows that are equal.
-export function table(name, columns, rows, { empty, sort: usual = columns[0].name, then } = {}) {
+// Rows for which `leads` is true come first, until the reader chooses an order.
+export function table(name, columns, rows, options = {}) {
+  const { empty, sort: usual = columns[0].name, then, leads } = options
   const asked = (key) => query().get(`${name}.${key}`) ?? ''
   const named = (order) => columns.find((c) => c.value && c.name === order.replace(/^-/, ''))
   const order = named(asked('sort')) ? asked('sort') : usual
@@ -55,6 +57,7 @@ export function table(name, columns, rows, { empty, sort: usual = columns[0].nam
   const second = then && named(then)
   const found = matching(rows, columns, asked('filter')).map((row) => [by.value(row), row, second?.value(row)])
     .sort((a, b) => sign * compare(a[0], b[0]) || (second ? compare(a[2], b[2]) : 0))
+  if (leads && !asked('sort')) found.sort((a, b) => leads(b[1]) - leads(a[1]))
   const pages = Math.ceil(found.length / PAGE)
   const page = Math.max(1, Math.min(parseInt(asked('page')) || 1, pages))
   const first = (page - 1) * PAGE

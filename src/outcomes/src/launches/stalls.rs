@@ -2,7 +2,8 @@
 
 use super::FEWEST;
 use crate::index::Index;
-use crate::{Cause, Check, Condition, Task};
+use crate::replicas::Replicas;
+use crate::{Cause, Check, Condition, Task, recovery};
 
 /// The finished jobs that show how long one takes.
 const SAMPLE: usize = 5;
@@ -18,15 +19,29 @@ pub(super) fn assess(index: &Index<'_>) -> Vec<Check> {
         .iter()
         .filter(|((framework, _), _)| !index.is_completed(framework));
     let stalled = current.filter_map(|((framework, name), tasks)| {
-        let (task, detail) = hanging_job(index, tasks)
-            .or_else(|| abandoned_launches(index, tasks))
-            .or_else(|| slow_failures(index, tasks))?;
+        let wanted = index.wanted(framework, name, tasks);
+        if wanted == Some(0) {
+            return None;
+        }
+
+        let hanging = wanted.is_none().then(|| hanging_job(index, tasks));
+        let (task, detail) = hanging.flatten().or_else(|| {
+            abandoned_launches(index, tasks)
+                .or_else(|| slow_failures(index, tasks))
+                .filter(|_| !has_recovered(index, &Replicas::new(index, framework, name, tasks)))
+        })?;
         Some(
             Check::failed(index.subject(framework, name), Cause::Stalled, detail)
                 .shown_by(task, task.started),
         )
     });
     stalled.collect()
+}
+
+fn has_recovered(index: &Index<'_>, service: &Replicas<'_>) -> bool {
+    let mut failures = service.tasks.clone();
+    failures.retain(|task| !task.is_live() && !task.ran());
+    !service.is_job() && recovery::is_over(&service.tasks, &failures, index.now.time)
 }
 
 /// A job that takes far longer than any before it, on an agent where no later one has finished.
@@ -48,7 +63,9 @@ fn hanging_job<'a>(index: &Index<'a>, tasks: &[&'a Task<'a>]) -> Option<(&'a Tas
         .fold(f64::INFINITY, f64::min);
     let due = index.now.time - SHORTEST_HANG_SECONDS.max(SLOWDOWN * longest);
     let overdue = tasks.iter().filter(|task| {
-        task.is_live() && !task.has_health_check && (first_end..due).contains(&task.started)
+        task.is_live()
+            && (task.declared_job || !task.has_health_check)
+            && (first_end..due).contains(&task.started)
     });
     let mut hanging = overdue.filter(|task| {
         !index.is_cut_off(task)

@@ -4,6 +4,7 @@ import { agentLink, frameworkLink, reservations, taskLink } from '../columns.js'
 import { h, href, link, note, section } from '../dom.js'
 import { count, health, short, state } from '../format.js'
 import { isActive, taskKey } from '../model.js'
+import { isJob } from '../declared.js'
 import { serviceOf } from '../service.js'
 import { attempt, read, redraw } from '../sources.js'
 import { attributes, everyAgent, life as agentLife } from './agents.js'
@@ -47,7 +48,8 @@ function kinds() {
   const last = (task) => task.statuses.at(-1)
   const volumes = agents.flatMap((agent) => reservations(agent).flatMap(({ role, volumes: ids }) => ids.map((id) => ({ id, role, agent: agent.id }))))
   return [
-    { title: 'Services', items: services(tasks), names: ({ name }) => [name],
+    { title: 'Services', items: services(tasks.filter((task) => !isJob(task))),
+      names: ({ name }) => [name],
       link: ({ name, framework }) => link(['frameworks', framework, 'services', name], name),
       details: ({ active, framework }) => [`${count(active, 'active task')} of `, frameworkLink(framework)] },
     { title: 'Agents', items: agents, names: ({ hostname, id }) => [hostname, hostname?.split('.')[0], id],

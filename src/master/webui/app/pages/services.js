@@ -2,10 +2,11 @@
 import { isTrouble, stateBar, taskStates } from '../bars.js'
 import { model } from '../cluster.js'
 import { frameworkColumn, frameworkLink, taskTable } from '../columns.js'
+import { frameworkCounts, isJob, serviceCount, taskCount } from '../declared.js'
 import { findingColumn, findings, findingsAbout, findingsNote } from '../doctor.js'
 import { facts, h, link, note, section } from '../dom.js'
 import { tally, when } from '../format.js'
-import { isActive, taskKey } from '../model.js'
+import { changedAt, hasFailed, isActive, isLive, taskKey } from '../model.js'
 import { carried, controls, selected, selection } from '../selection.js'
 import { serviceOf } from '../service.js'
 import { table } from '../table.js'
@@ -13,29 +14,78 @@ import { table } from '../table.js'
 // The default order: by the share of tasks in trouble, then of those that have not started.
 const CHANGING = new Set(['staging', 'starting', 'killing'])
 const weight = (state) => (isTrouble(state) ? 1 : CHANGING.has(state) ? 1e-6 : 0)
-// A service that has failed this often within this many seconds, and not succeeded since, is in a crash loop.
-const LOOP_FAILURES = 3
-const LOOP_WINDOW = 600
-const SETTLED = 60 // seconds of running that count as a success
 
 const serviceKey = (task) => taskKey(task.framework_id, serviceOf(task))
-const changedAt = (task) => task.statuses.at(-1)?.timestamp ?? 0
-const urgency = ({ states, size, comesFirst }) => (comesFirst ? 2 : 0) + [...states].reduce((sum, [state, number]) => sum + weight(state) * number, 0) / size
+const replicas = () => model().tasks.filter((task) => !isJob(task))
+
+function urgency({ states, size, missing, comesFirst }) {
+  const troubled = [...states].reduce((sum, [state, number]) => sum + weight(state) * number, 0)
+  return (comesFirst ? 2 : 0) + (troubled + missing) / (size + missing || 1)
+}
 
 // A service has the findings of its tasks and its framework, and those that say that one of its agents is out of contact.
 const CONTACT = new Set(['dead_agents', 'agents_unresponsive'])
 const ofFinding = ({ kind, framework_id: framework, id, service }, finding) => (
-  kind === 'task' ? taskKey(framework, service) : (kind === 'framework' || CONTACT.has(finding.id)) && `${kind} ${id}`)
+  service ? taskKey(framework, service) : (kind === 'framework' || CONTACT.has(finding.id)) && `${kind} ${id}`)
 const findingKeys = ({ key, framework, agents }) => [key, `framework ${framework}`, ...[...agents].map((id) => `agent ${id}`)]
 
 const isUnmanaged = (framework) => model().frameworks.get(framework)?.connected === false
 const schedulerNote = (group) => group.active > 0 && isUnmanaged(group.framework) && h('div', { class: 'bad' }, 'scheduler disconnected')
+const shortageNote = ({ missing }) => missing > 0 && h('div', {}, `${missing} not launched`)
+const activeText = ({ active, wanted }) => (wanted >= 0 ? `${active} of ${wanted}` : active)
 
-function grouped(tasks) {
+// The services that declare how many replicas they want, by key.
+function declaredServices() {
+  const { tasks, frameworks } = model()
+  const declaring = new Set()
+  for (const task of tasks) if (taskCount(task) !== undefined) declaring.add(task.framework_id)
+
+  const found = new Map()
+  for (const framework of frameworks.values()) {
+    for (const [service, wanted] of frameworkCounts(framework)) {
+      const key = taskKey(framework.id, service)
+      found.set(key, { framework: framework.id, service, wanted, members: [] })
+      declaring.add(framework.id)
+    }
+  }
+
+  for (const task of tasks.filter((one) => declaring.has(one.framework_id) && !isJob(one))) {
+    const key = serviceKey(task)
+    if (!found.has(key)) {
+      found.set(key, { framework: task.framework_id, service: serviceOf(task), members: [] })
+    }
+    found.get(key).members.push(task)
+  }
+
+  for (const [key, one] of found) {
+    one.wanted ??= serviceCount(one.members)
+    one.missing = Math.max(0, one.wanted - one.members.filter(isLive).length)
+    const hasEnded = frameworks.get(one.framework)?.unregistered_time
+    if (one.wanted === undefined || hasEnded) found.delete(key)
+  }
+  return found
+}
+
+// A declared service without any of these tasks is included if `isShown` accepts its group.
+function grouped(tasks, isShown) {
+  const declared = declaredServices()
+  function emptyGroup(key, framework, service, name) {
+    const { wanted, missing = 0 } = declared.get(key) ?? {}
+    return { key, framework, name, service, wanted, missing,
+      states: new Map(), agents: new Set(), size: 0, active: 0, changed: 0 }
+  }
+
   const [groups, stateOf] = [new Map(), taskStates()]
+  for (const [key, { framework, service }] of declared) {
+    const group = emptyGroup(key, framework, service, service)
+    if (isShown(group)) groups.set(key, group)
+  }
+
   for (const task of tasks) {
     const [key, state] = [serviceKey(task), stateOf(task)]
-    if (!groups.has(key)) groups.set(key, { key, framework: task.framework_id, name: task.name, service: serviceOf(task), states: new Map(), agents: new Set(), size: 0, active: 0, changed: 0 })
+    if (!groups.has(key)) {
+      groups.set(key, emptyGroup(key, task.framework_id, serviceOf(task), task.name))
+    }
     const group = groups.get(key)
     // While all replicas have one name, such as "oauth2", that is shown.
     if (group.name !== task.name || !task.name.startsWith(group.service)) group.name = group.service
@@ -53,68 +103,64 @@ function columns(choice) {
   return [
     { name: 'Service', kind: 'name', value: (g) => g.name, show: (g) => to(g, g.name) },
     frameworkColumn((g) => g.framework),
-    { name: 'Active', kind: 'number', value: (g) => g.active },
-    { name: 'States', kind: 'bars', value: urgency, also: (g) => [...g.states.keys()].join(' '), show: (g) => [stateBar(g.states, (text, state) => to(g, text, state)), schedulerNote(g)] },
+    { name: 'Active', kind: 'number', value: (g) => g.active, show: activeText },
+    { name: 'States', kind: 'bars', value: urgency, also: (g) => [...g.states.keys()].join(' '),
+      show: (g) => [g.size > 0 && stateBar(g.states, (text, state) => to(g, text, state)),
+        shortageNote(g), schedulerNote(g)] },
     findingColumn(ofFinding, findingKeys, to),
     { name: 'Changed', value: (g) => g.changed, show: (g) => when(g.changed) },
   ]
 }
 
-// The recent tasks of services in a crash loop, and the ended tasks that a finding names. Such a service may have no active task.
-function casualties(stateOf) {
-  const { tasks, latest, frameworks } = model()
-  const since = Date.now() / 1000 - LOOP_WINDOW
-  const recent = tasks.filter((task) => changedAt(task) > since && !frameworks.get(task.framework_id)?.unregistered_time)
-  const hasFailed = (task) => stateOf(task) === 'failed' || (task.state === 'TASK_KILLED' && task.statuses.at(-1)?.healthy === false)
-  const failing = new Set(recent.filter(hasFailed).map((task) => task.framework_id))
-  const streaks = new Map()
-  for (const task of recent.filter((one) => failing.has(one.framework_id)).sort((a, b) => changedAt(a) - changedAt(b))) {
-    const key = serviceKey(task)
-    const state = stateOf(task)
-    const hasSettled = state === 'running' && changedAt(task) < Date.now() / 1000 - SETTLED
-    if (!streaks.has(key) || state === 'finished' || hasSettled) streaks.set(key, [])
-    if (hasFailed(task)) streaks.get(key).push(task)
-  }
-  const named = findings().flatMap(({ objects = [] }) => objects).filter(({ kind }) => kind === 'task').map(({ framework_id: framework, id }) => latest.get(taskKey(framework, id)))
-  return { looping: [...streaks.values()].filter(({ length }) => length >= LOOP_FAILURES).flat(), named: named.filter((task) => task && !isActive(task)) }
-}
-
-// For the front page. Only frameworks with a task in trouble are grouped.
+// For the front page. Doctor decides what is a crash loop, and when missing replicas are overdue.
+// Only frameworks with a service in trouble are grouped.
 export function servicesInTrouble() {
   const stateOf = taskStates()
-  const active = model().tasks.filter(isActive)
-  const unmanaged = new Set([...model().frameworks.keys()].filter(isUnmanaged))
-  const { looping, named } = casualties(stateOf)
-  const ended = [...new Set([...looping, ...named])]
-  const troubled = [...ended, ...active.filter((task) => isTrouble(stateOf(task)) || unmanaged.has(task.framework_id))]
-  const frameworks = new Set(troubled.map((task) => task.framework_id))
-  const keys = new Set(troubled.map(serviceKey))
-  const loopingKeys = new Set(looping.map(serviceKey))
-  const groups = grouped([...ended, ...active.filter((task) => frameworks.has(task.framework_id) && keys.has(serviceKey(task)))])
-  for (const group of groups) group.comesFirst = loopingKeys.has(group.key) || group.active === 0
+  const named = findings().flatMap(({ id, objects = [] }) => objects
+    .filter((object) => object.service)
+    .map((object) => ({ ...object, key: ofFinding(object), isLoop: id === 'crash_loop' })))
+  const troubled = model().tasks.filter((task) => isActive(task)
+    && (isTrouble(stateOf(task)) || isUnmanaged(task.framework_id)) && !isJob(task))
+
+  const frameworks = new Set([...named, ...troubled].map((one) => one.framework_id))
+  if (frameworks.size === 0) return false
+  const keys = new Set([...named.map(({ key }) => key), ...troubled.map(serviceKey)])
+  const looping = new Set(named.filter(({ isLoop }) => isLoop).map(({ key }) => key))
+  const cited = new Set(named.map((one) => model().latest.get(taskKey(one.framework_id, one.id))))
+
+  const tasks = model().tasks.filter((task) => frameworks.has(task.framework_id) && !isJob(task)
+    && keys.has(serviceKey(task))
+    && (isActive(task) || cited.has(task) || (hasFailed(task) && looping.has(serviceKey(task)))))
+  const groups = grouped(tasks, ({ key }) => keys.has(key))
+  for (const group of groups) group.comesFirst = looping.has(group.key) || group.active === 0
   return groups.length > 0 && section('Services in trouble', table('trouble', columns({}), groups, { sort: '-States', then: 'Service' }))
 }
 
 export function services() {
   const choice = selection('services', 'hour')
+  const isShown = ({ framework, wanted }) => wanted > 0 && !choice.agent
+    && ['', framework, model().frameworks.get(framework)?.name].includes(choice.framework)
   // The state selects services; their bars still show all states.
-  const groups = grouped(selected(model().tasks, { ...choice, state: '' })).filter(({ states }) => !choice.state || states.has(choice.state))
+  const groups = grouped(selected(replicas(), { ...choice, state: '' }), isShown)
+    .filter(({ states }) => !choice.state || states.has(choice.state))
   return { title: 'Services', body: [controls(choice), table('services', columns(choice), groups, { sort: '-States', then: 'Service', empty: 'No service has such tasks' }),
     note(findingsNote())] }
 }
 
 export function service({ framework, service: name }) {
   const tasks = model().tasks.filter((task) => task.framework_id === framework && serviceOf(task) === name)
-  if (!tasks.length) return { title: `Service ${name}`, body: note('The master has no record of tasks of this service, or you may not view them.') }
+  const [group] = grouped(tasks, ({ key }) => key === taskKey(framework, name))
+  if (!group) return { title: `Service ${name}`, body: note('The master has no record of tasks of this service, or you may not view them.') }
   const choice = selection('tasks')
   const counted = selected(tasks, { ...choice, state: '' })
   const to = (text, state) => link(['frameworks', framework, 'services', name], text, carried('tasks', { ...choice, state }))
-  const [group] = grouped(tasks)
   const keys = new Set(findingKeys(group))
-  return { title: `Service ${group.name}`, body: [
+  const kind = tasks.length > 0 && tasks.every(isJob) ? 'Job' : 'Service'
+  return { title: `${kind} ${group.name}`, body: [
     findingsAbout((object, finding) => keys.has(ofFinding(object, finding))),
     facts([['Framework', [frameworkLink(framework), schedulerNote(group)]], ['Agents', link(['map'], group.agents.size, { 'map.service': name })],
+      ['Replicas', group.wanted >= 0 && [activeText(group), shortageNote(group)]],
       ['States', counted.length > 0 && stateBar(tally(counted, taskStates()), to)]]),
-    section('Tasks', taskTable(tasks, 'Framework')),
+    section('Tasks', taskTable(tasks, 'Framework', { folds: false })),
   ] }
 }

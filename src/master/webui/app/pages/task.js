@@ -8,6 +8,7 @@ import { count, health, moment, resources, span, started, state, when, words } f
 import { launchTimes, stateAndPhase } from '../launch.js'
 import { isActive, taskKey } from '../model.js'
 import { output } from '../output.js'
+import { isJob } from '../declared.js'
 import { serviceOf } from '../service.js'
 import { attempt, part, read } from '../sources.js'
 import { plainTable } from '../table.js'
@@ -76,7 +77,7 @@ export function task({ framework, task: id, started: start }) {
     section('Output', found.state === 'TASK_STAGING' ? [note('The task has not started yet.'), attempt(() => output(agent, sandbox(), false)).made]
       : part(() => output(agent, sandbox(), true))),
     cards(section('Task', about(found)),
-      section('Where', facts([['Service', link(['frameworks', framework, 'services', serviceOf(found)], serviceOf(found))],
+      section('Where', facts([[isJob(found) ? 'Job' : 'Service', link(['frameworks', framework, 'services', serviceOf(found)], serviceOf(found))],
         ['Framework', frameworkLink(framework)], ['Agent', agentLink(agent)],
         ['Executor', link(['agents', agent, 'frameworks', framework, 'executors', executor], executor)], ['Files', sandboxLink(found)]])),
       found === model().latest.get(taskKey(framework, id)) && section('Launch', part(() => launchTimes(found))),

@@ -113,7 +113,7 @@ impl Judge<'_> {
     /// A replica whose state the leader does not know is judged as a task, with its agent's evidence.
     fn of_replicas(&self, check: &Check, framework_id: &str) -> Verdict {
         let is_job = |task| self.possible_jobs.contains(&(framework_id, task));
-        let may_be_job = check.task.as_deref().is_some_and(is_job);
+        let may_be_job = !check.is_declared && check.task.as_deref().is_some_and(is_job);
         if check.verdict == outcomes::Verdict::Unknown || may_be_job {
             NotTested
         } else {

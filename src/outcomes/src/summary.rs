@@ -1,0 +1,82 @@
+//! The list of services.
+
+use std::collections::{BTreeMap, HashSet};
+
+use serde::Serialize;
+
+use crate::index::Index;
+use crate::replicas::{self, Replicas};
+use crate::{Condition, Observation};
+
+/// The tasks of one service, counted.
+#[derive(Clone, Debug, Serialize)]
+pub struct Service {
+    pub name: String,
+    pub framework_id: String,
+    pub framework_name: String,
+    /// Otherwise its name is a guess.
+    pub labeled: bool,
+    /// It declares no count, and one of its tasks has finished by itself.
+    pub presumed_job: bool,
+    /// The number of replicas that it [declares](crate::declared).
+    pub wanted: Option<usize>,
+    /// The tasks that are starting or running.
+    pub replicas: usize,
+    /// The running tasks that pass their health check or have none.
+    pub healthy: usize,
+    /// Whether Mesos checks the health of its replicas.
+    pub health_checked: bool,
+    /// The agents that have a replica.
+    pub agents: usize,
+    /// The tasks that failed within [`crate::WINDOW_SECONDS`].
+    pub recent_failures: usize,
+    /// What [`crate::assess`] finds wrong with it.
+    pub problems: Vec<String>,
+}
+
+/// All services, including those whose tasks have ended or were never launched.
+pub fn services(now: &Observation<'_>) -> Vec<Service> {
+    let index = Index::new(now);
+    let mut problems = BTreeMap::<_, Vec<_>>::new();
+    for check in crate::assess_index(&index).blocking() {
+        problems
+            .entry(check.subject.clone())
+            .or_default()
+            .push(check.detail.clone());
+    }
+
+    let summaries = replicas::all(&index).map(|service| {
+        let own = problems.remove(&index.subject(service.framework, service.name));
+        summarize(&index, &service, own.unwrap_or_default())
+    });
+    summaries.collect()
+}
+
+fn summarize<'a>(index: &Index<'a>, service: &Replicas<'a>, mut problems: Vec<String>) -> Service {
+    let tasks = &service.tasks;
+    let live: Vec<_> = tasks.iter().filter(|task| task.is_live()).collect();
+    let agents: HashSet<_> = live.iter().map(|task| &task.agent_id).collect();
+    let failures = tasks
+        .iter()
+        .filter(|task| task.condition() == Condition::Crashed && index.is_recent(task));
+
+    let is_current = !live.is_empty() || service.wanted > Some(0);
+    if is_current && !index.is_subscribed(service.framework) {
+        problems.push("its scheduler is not subscribed".to_owned());
+    }
+
+    Service {
+        name: service.name.to_owned(),
+        framework_id: service.framework.to_owned(),
+        framework_name: index.framework_name(service.framework).to_owned(),
+        labeled: tasks.is_empty() || tasks.iter().any(|task| task.service_label.is_some()),
+        presumed_job: service.is_job(),
+        wanted: service.wanted,
+        replicas: live.len(),
+        healthy: live.iter().filter(|task| index.is_healthy(task)).count(),
+        health_checked: service.is_health_checked(),
+        agents: agents.len(),
+        recent_failures: failures.count(),
+        problems,
+    }
+}
