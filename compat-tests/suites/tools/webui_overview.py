@@ -108,17 +108,22 @@ def test_each_state_has_a_plain_color_and_a_symbol_of_its_own(master, window):
 
 
 def test_failures_that_are_old_or_followed_by_a_success_are_no_trouble(own_master, agents, schedulers, window):
-    # Without doctor's findings, as under an Apache master.
-    master = own_master(firewall_rules='{"disabled_endpoints": {"paths": ["/master/doctor"]}}')
+    master = own_master()
     scheduler = dev(schedulers, of=master).subscribe()
     # Name, state and age in seconds.
     history = [("old", "TASK_FAILED", 7200), ("job", "TASK_FAILED", 200), ("fixed", "TASK_FAILED", 200), ("down", "TASK_FAILED", 200)] * 3
-    history += [("job", "TASK_FINISHED", 100), ("fixed", "TASK_RUNNING", 100), ("down", "TASK_RUNNING", 0)]
+    history += [("job", "TASK_FINISHED", 90), ("fixed", "TASK_RUNNING", 100)]
     tasks = [(scheduler, f"t{number}", name, state, {"timestamp": time.time() - age}) for number, (name, state, age) in enumerate(history)]
     populate(agents(of=master, register=False, slave_id="S1"), tasks)
     eventually(lambda: http.get_json(master.address, "/tasks")["tasks"], 60)
     window.open(f"http://{master.address}/")
-    expect(lambda: rows(window, "trouble", [0, 3]), [("down", "1 running, 3 failed")])
+    expect(lambda: rows(window, "trouble", [0, 3]), [("down", "3 failed")])
+
+    # The live task comes first, although the job finished later.
+    folded = [("failed, and 2 earlier failures",)] * 4
+    expect(lambda: rows(window, "tasks", [2]), [("running",), ("finished",), *folded])
+    choose(window, "state", "failed")
+    expect(lambda: rows(window, "tasks", [2]), [("failed",)] * 12)
 
 
 @pytest.mark.parametrize("size", [210, pytest.param(5000, marks=long)])
