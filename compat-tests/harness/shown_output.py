@@ -127,7 +127,7 @@ def step(page: str, label: str) -> Step:
 
 def without_run_progress(printed: str) -> str:
     """Removes what `mesos run` prints only if an offer or a launch takes several seconds."""
-    progress = r"Waiting for (an offer|\S+ to start|the master).*\n|No suitable offer.*\n(  .*\n)*"
+    progress = r"Waiting for (an offer|\S+ to start|a master).*\n|No suitable offer.*\n(  .*\n)*"
     return re.sub(f"(?m)^({progress})", "", printed)
 
 

@@ -7,6 +7,7 @@ from harness.batch import Batch
 from harness.cli import Mesos
 from harness.cluster import OurAgent, OurMaster
 from harness.ensemble import manual_blocks, run, wait_healthy
+from harness.shown_output import step
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import group
 from harness.waiting import eventually, never
@@ -102,6 +103,20 @@ def test_a_running_cluster_is_locked_without_losing_a_task(daemons, tmp_path, mo
     on_agents = (tmp_path / "mesos/private/agent-http.json").read_text()
     for who in "ops", "batch":
         assert (tmp_path / f"mesos/private/{who}.secret").read_text().strip() not in on_agents
+
+    follow(step("operate/tls-and-acls.md", "all-undo").script)
+    monkeypatch.undo()
+    mesos = Mesos(tmp_path, master.address)
+    configure(master)
+    master.start()
+    configure(agent)
+    agent.start(wait=False)
+    batch.scheduler = V1Scheduler(master.address, **batch.scheduler.framework)
+    batch.scheduler.subscribe(suppressed_roles=["dev"])
+    batch.seen = 0
+    wait_healthy(mesos)
+    assert running() == {"new-pod", "new-web"}
+    assert "inside" in mesos("task exec new-web echo inside")
 
 
 @pytest.mark.parametrize("value", ["batch", "a=", "=b", "a=b,a=c"])

@@ -31,7 +31,8 @@ pytestmark = [long, pytest.mark.ours_only("the release is ours"),
               privileges.needs(privileges.MOUNTS)]
 CODENAMES = {"11": "bullseye", "12": "bookworm", "13": "trixie"}
 COMMIT_0_5_0 = "ff4c47e5"
-INSTALL_PAGE = "docs/reference/install.md"
+INSTALL_PAGE = "docs/guides/install.md"
+PACKAGES_PAGE = "docs/reference/install.md"
 DISK = {"persistence": {"id": "rows"}, "volume": {"container_path": "data", "mode": "RW"}}
 VOLUME = messages.scalar("disk", 16, role="dev", allocation_info={"role": "dev"}, disk=DISK)
 ROWS = "var/lib/mesos/volumes/roles/dev/rows/table"
@@ -131,7 +132,7 @@ def web_server(directory):
 
 def install(machine, repository):
     with web_server(repository) as url:
-        text = machine.run(f"repository={url}\n{blocks(INSTALL_PAGE, 'console')}")
+        text = machine.run(f"repository={url}\n{blocks(PACKAGES_PAGE, 'console')}")
     assert not re.search("^(W|Warning): ", text, re.M), text
 
 
@@ -166,7 +167,7 @@ def test_a_fresh_installation_runs_the_examples_of_the_readme_and_the_manual(rel
     run_readme_example(debian)
     start_cluster(debian)
     assert running_commits(debian) == [build["commit"]] * 2
-    assert "TASK_FINISHED" in debian.run(blocks(INSTALL_PAGE, "sh master1"), 180)
+    assert "hello" in debian.run(blocks(INSTALL_PAGE, "sh master1"), 180).splitlines()
 
 
 def test_apt_refuses_another_key_and_a_changed_package(release, debian, tmp_path):
@@ -240,7 +241,7 @@ def test_a_task_survives_an_upgrade_from_0_5_0_and_its_data_survives_a_purge(rel
         wait_for_agent(debian)
         assert_keeps_writing(debian, pid)
     assert running_commits(debian) == [build["commit"]] * 2
-    assert "TASK_FINISHED" in debian.run(blocks(INSTALL_PAGE, "sh master1"), 180)
+    assert "hello" in debian.run(blocks(INSTALL_PAGE, "sh master1"), 180).splitlines()
     assert_keeps_writing(debian, pid)
 
     batch = Batch(master, "upgrade", id={"value": batch.scheduler.framework_id})

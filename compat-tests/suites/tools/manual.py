@@ -18,6 +18,7 @@ from harness.batch import Batch
 from harness.cluster import BIN_DIR, REPOSITORY
 from harness.hosts import NAMES, Host
 from harness.package_notices import assert_has_notices
+from harness.shown_output import step, without_run_progress
 from harness.waiting import eventually
 from harness.zookeeper import ZooKeeper
 from harness.cgroups import why_not
@@ -70,6 +71,14 @@ def packages(tmp_path_factory):
     shutil.rmtree(directory)
 
 
+@pytest.fixture(scope="module")
+def deb(tmp_path_factory):
+    privileges.require(privileges.MOUNTS)
+    directory = tmp_path_factory.mktemp("deb")
+    yield make(directory, BIN_DIR)
+    shutil.rmtree(directory)
+
+
 def first_minutes(host, programs, user):
     host.run(f"cat >first <<'END'\nPATH={programs}:$PATH\n{dict(blocks('README.md'))['']}kill %1\nwait\nEND")
     said = host.run(f"rm -rf /tmp/mesos; setpriv --reuid={user} --regid=$(id -g {user}) --init-groups bash -e first")
@@ -94,14 +103,17 @@ def test_cargo_installs_all_that_the_readme_needs(request, tmp_path):
 
 
 @long
-def test_five_fresh_machines_become_a_cluster_that_is_mended_upgraded_and_locked(packages, boot, daemons):
+@pytest.mark.skipif(not shutil.which("debootstrap"), reason="not installed: debootstrap")
+def test_five_fresh_machines_become_a_cluster_that_is_mended_upgraded_and_locked(deb, boot, daemons):
     system = subprocess.run([REPOSITORY / "scripts/packaging/base-system"], check=True, capture_output=True, text=True).stdout.strip()
     daemons(ZooKeeper(port=2181, more="clientPortAddress=0.0.0.0\n")).start()
     hosts = [boot(name, system) for name in NAMES]
     for host in hosts:
-        host.give(packages[".deb"])
-    for page in ("reference/install", "operate/high-availability", "guides/backup", "migration"):
-        list(follow(f"docs/{page}.md", hosts, but="back"))
+        host.give(deb)
+    install(hosts)
+    upgrade(hosts[0])
+    for page in ("operate/high-availability", "guides/backup"):
+        list(follow(f"docs/{page}.md", hosts))
         hosts[0].run("until [ $(curl -sL master1:5050/slaves | grep -o '.active.:true' | wc -l) = 2 ]; do sleep 0.5; done")
     hosts[0].run("cd /usr/share; zgrep -q work_dir man/man8/mesos-agent.8.gz; test -s man/man1/mesos.1.gz\n"
                  "for file in bash-completion/completions/mesos*; do . $file; done; complete -p mesos; complete -p mesos-master | grep -q quorum=")
@@ -114,6 +126,33 @@ def test_five_fresh_machines_become_a_cluster_that_is_mended_upgraded_and_locked
             shutil.copy(hosts[0].root / "etc/mesos/private" / name, host.root / "etc/mesos/private")
     list(steps)
     share_and_maintain(hosts[0])
+    uninstall(hosts[-1])
+
+
+def install(hosts):
+    page, master1 = "guides/install.md", hosts[0]
+    list(follow(f"docs/{page}", hosts, but="master1"))
+
+    # Doctor fails until there is a leader.
+    doctor, agents = step(page, "master1-doctor"), step(page, "master1-agents")
+    doctor.check(lambda: master1.run(f"{doctor.script.strip()} || true"),
+                 varying=[r"master\d"], any_order=True)
+    agents.check(lambda: master1.run(agents.script), any_order=True)
+
+    task = step(page, "master1")
+    task.check(without_run_progress(master1.run(task.script)))
+
+
+def upgrade(master1):
+    """To the same package. The suite `release_install` starts from an earlier release."""
+    for label in "master1-snapshot", "all-upgrade", "master1-verify":
+        one = step("guides/upgrade.md", label)
+        one.check(master1.run(one.script, 900))
+
+
+def uninstall(agent):
+    agent.run(step("guides/install.md", "all-undo").script)
+    agent.run("test ! -e /usr/sbin/mesos-agent; test -d /var/lib/mesos/meta; ! pidof mesos-slave")
 
 
 def share_and_maintain(host):
@@ -201,12 +240,12 @@ MESOS_WORK_DIR=/var/lib/mesos exec {clusters.ORACLE}/bin/python {REPOSITORY}/com
 
 
 @long
-def test_a_checked_task_runs_on_while_the_package_replaces_apache_mesos_and_goes_again(packages, boot, daemons, tmp_path):
+def test_a_checked_task_runs_on_while_the_package_replaces_apache_mesos_and_goes_again(deb, boot, daemons, tmp_path):
     daemons(ZooKeeper(port=2181, more="clientPortAddress=0.0.0.0\n")).start()
     url = f"zk://{GATEWAY}:2181/mesos"
     master = daemons(clusters.OurMaster(flags={"ip": "0.0.0.0", "advertise_ip": GATEWAY, "zk": url})).start()
     host = boot("agent1")
-    host.give(packages[".deb"], their_package(tmp_path))
+    host.give(deb, their_package(tmp_path))
     settings = {"mesos/zk": url, "mesos-slave/resources": clusters.Cluster.RESOURCES,
                 "mesos-slave/work_dir": "/var/lib/mesos/agents/0/work", "mesos-slave/runtime_dir": "/var/lib/mesos/agents/0/run"}
     host.run("".join(f"echo '{value}' | install -D /dev/stdin /etc/{name}\n" for name, value in settings.items()))
@@ -219,11 +258,11 @@ def test_a_checked_task_runs_on_while_the_package_replaces_apache_mesos_and_goes
         (agent,) = http.get_json(master.address, "/slaves")["slaves"]
         return agent.get("reregistered_time")
 
-    for step in ("agents", "back"):
+    for label in ("agents", "back"):
         before = came_back()
-        host.run(dict(blocks("docs/migration.md"))[step])
+        host.run(dict(blocks("docs/migration.md"))[label])
         eventually(lambda before=before: came_back() != before, 60, "the agent is back")
-        assert ("python" in host.run("readlink /proc/$(</run/mesos-slave.service.pid)/exe")) == (step == "back")
+        assert ("python" in host.run("readlink /proc/$(</run/mesos-slave.service.pid)/exe")) == (label == "back")
     assert {name: (host.root / "etc" / name).read_text().strip() for name in settings} == settings
     host.run("echo >end")
     batch.finish(["stays"])

@@ -10,9 +10,10 @@ import pytest
 
 from formats.machine import NEW_NETWORK, own_network
 from harness import http, plain_image
-from harness.cluster import BIN_DIR, REPOSITORY, Cluster
+from harness.cluster import BIN_DIR, Cluster
 from harness.hosts import ENVIRONMENT, Host
 from harness.scripted_registry import Registry, layer, special
+from harness.shown_output import steps, without_run_progress
 from harness.waiting import eventually
 
 pytestmark = [
@@ -20,18 +21,21 @@ pytestmark = [
     pytest.mark.needs("mesos", "mesos-local", "mesos-agent", *Cluster.HELPERS),
     pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not())),
 ]
+#: A replica can start on either agent.
+VARYING = [r"(agent2\.)?localhost"]
 
 
 class Reader:
     def __init__(self, shell, output):
         self.shell = shell
         self.output = output
-        self.blocks = re.findall(r"^```sh (\w+)\n(.*?)^```", (REPOSITORY / "docs/tutorial.md").read_text(), re.M | re.S)
+        self.steps = steps("tutorial.md")
 
     def enter(self, label, until="", meanwhile=lambda: None):
         """Types the next block, and returns what is printed until it has ended and `until` has appeared."""
-        found, script = self.blocks.pop(0)
-        assert found == label
+        step = self.steps.pop(0)
+        script = step.script
+        assert step.label == label
         start = len(self.output.read_text())
         print(f"{script}echo END OF {label}", file=self.shell.stdin, flush=True)
 
@@ -41,7 +45,8 @@ class Reader:
             text = self.output.read_text()[start:]
             return f"END OF {label}" in text and until in text and text
 
-        return eventually(printed, 180, label, interval=0.2)
+        text = eventually(printed, 180, label, interval=0.2).replace(f"END OF {label}\n", "")
+        return step.check(without_run_progress(text), varying=VARYING, any_order=True)
 
     def serving(self):
         """How many of the logged addresses return the page."""
@@ -74,7 +79,7 @@ def reader(tmp_path):
 
 
 def test_the_tutorial_leads_to_three_replicas_and_a_drain_without_an_outage(reader):
-    reader.enter("cluster")
+    reader.enter("cluster", until="-- echo hello\n")
     assert "hello" in reader.enter("task").splitlines()
     failure = reader.enter("failure")
     assert "DB_URL is not set\nexit status 3\n" in failure and "TASK_FAILED" in failure
@@ -91,4 +96,4 @@ def test_the_tutorial_leads_to_three_replicas_and_a_drain_without_an_outage(read
     assert min(samples) >= 1 and samples[-1] == 3
     reader.enter("cleanup", until="Service web was torn down")
     eventually(lambda: reader.serving() == 0)
-    assert reader.blocks == []
+    assert reader.steps == []

@@ -13,6 +13,7 @@ from harness import plain_image
 from harness.cluster import BIN_DIR, REPOSITORY, Cluster
 from harness.hosts import Host
 from harness.images import forge
+from harness.shown_output import step, steps, without_run_progress
 from harness.waiting import eventually
 
 pytestmark = [
@@ -88,17 +89,22 @@ def master1():
             install(hosts[-1])
         master1, *agents = hosts
 
-        (_, make_secrets), *steps, (_, check) = blocks(GUIDE)
+        (_, make_secrets), *locking, _ = blocks(GUIDE)
         master1.run(make_secrets)
         for agent in agents:
             copy_secrets(master1, agent)
-        for label, script in steps:
+        for label, script in locking:
             for host in {"all": hosts, "agents": agents}.get(label, [master1]):
                 assert "NOT LOCKED" not in host.run(script)
 
         wait_for_agents(master1)
-        master1.run(check)
         yield master1
+
+
+def test_the_checks_of_the_guide_and_of_its_reference_pass(master1):
+    check = [one for one in steps(GUIDE) if one.label == "master1"][-1]
+    check.check(without_run_progress(master1.run(check.script, 360)))
+    master1.run(step("reference/locked-cluster.md", "master1").script, 360)
 
 
 class Reader:
