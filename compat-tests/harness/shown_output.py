@@ -22,7 +22,7 @@ SPAN = rf"\d+(?:\.\d+)? ?{UNIT}"
 #: What differs between two runs. Earlier patterns contain text that later ones would match.
 VARYING = {
     r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}(?:-[SO]?\d+)?": "<id>",
-    r"\b[0-9a-f]{12,}\b": "<id>",
+    r"\b(?:[0-9a-f]{8}-)?[0-9a-f]{12,}\b": "<id>",
     r"(?:\d{4}-\d\d-\d\d[T ]|\b)\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|\+00:00)?": "<time>",
     r"\b\d{1,3}(?:\.\d{1,3}){3}\b": "<address>",
     r"(?<=[\w>])(?<!mem)(?<!disk):\d{4,5}\b": ":<port>",

@@ -3,7 +3,7 @@
 import pytest
 
 from harness.cluster import REPOSITORY
-from harness.shown_output import Step, parse, steps
+from harness.shown_output import Step, parse, step, steps, without_run_progress
 
 pytestmark = pytest.mark.ours_only("the manual is ours")
 
@@ -14,6 +14,7 @@ def showing(text):
 
 @pytest.mark.parametrize("shown, printed", [
     ("web.0123456789ab  9s", "web.999999999999 1m 20s\n\n"),
+    ("web.3fa9c1d2-0123456789ab", "web.00000000-ba9876543210"),
     ("0c4e1a52-1111-2222-3333-0123456789ab-S0", "ffffffff-aaaa-bbbb-cccc-ba9876543210-S12"),
     ("2027-01-01T08:00:00Z on 10.0.0.1:5051", "2030-12-31T23:59:59Z on 127.0.0.1:16001"),
     ("first\n...\nlast", "first\nsecond\nthird\nlast"),
@@ -46,14 +47,23 @@ def test_other_differences_fail(shown, printed, any_order):
     ("on agent1\nWaiting\ndone", {"optional": ["^Waiting"]}),
 ])
 def test_a_suite_must_name_what_else_may_differ(printed, allowance):
-    step = showing("on agent1\ndone")
-    assert step.difference(printed)
-    step.check(printed, **allowance)
+    listing = showing("on agent1\ndone")
+    assert listing.difference(printed)
+    listing.check(printed, **allowance)
 
 
 def test_a_query_is_repeated_until_its_output_has_settled():
     answers = iter(["2/3 healthy", "3/3 healthy"])
     assert showing("3/3 healthy").check(lambda: next(answers)) == "3/3 healthy"
+
+
+def test_the_reports_of_a_slow_launch_are_removed():
+    slow = "Waiting for an offer of cpus:1\nNo suitable offer yet.\n  1 agent is full\n"
+    assert without_run_progress(f"{slow}hello\n  indented\n") == "hello\n  indented\n"
+
+
+def test_both_pages_give_the_same_commands_for_a_rollback():
+    assert step("migration.md", "back").script == step("guides/roll-back.md", "back").script
 
 
 def test_output_belongs_to_the_commands_before_it():
@@ -66,4 +76,4 @@ def test_output_belongs_to_the_commands_before_it():
 
 
 def test_all_output_in_the_manual_follows_commands():
-    assert [step for page in (REPOSITORY / "docs").rglob("*.md") for step in steps(str(page))]
+    assert [one for page in (REPOSITORY / "docs").rglob("*.md") for one in steps(str(page))]
