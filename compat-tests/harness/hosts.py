@@ -29,6 +29,10 @@ unit=$(readlink -f "/lib/systemd/system/${*: -1}.service") && pid=/run/${unit##*
 if [[ $1 == show ]]; then
   if [[ -e $pid ]] && kill -0 "$(<"$pid")" 2>/dev/null; then echo "MainPID=$(<"$pid")"; else echo MainPID=0; fi
 fi
+if [[ $1 == reload ]]; then
+  kill -HUP "$(<"$pid")"
+  exit
+fi
 if [[ $1 == stop || $1 == restart ]]; then
   kill "$(<"$pid")"
   while kill -0 "$(<"$pid")" 2>/dev/null; do sleep 0.05; done

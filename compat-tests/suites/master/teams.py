@@ -26,7 +26,7 @@ def follow_guides(directory):
     """Writes passwords and ACLs, with the team `dev` as the Unix user `daemon`."""
     for name in "mesos", "default":
         (directory / name).mkdir()
-    (team,) = blocks("reference/sharing.md", "sh team")
+    (team,) = blocks("guides/share.md", "sh team")
     script = "".join(manual_blocks("operate/tls-and-acls.md")[:2]) + 2 * team.replace("web www-data", "dev daemon")
     done = run(Mesos(directory, ""), script.replace("/etc/", f"{directory}/").replace("master1 master2 master3 agent1 agent2", "localhost"))
     assert done.returncode == 0, done.stderr

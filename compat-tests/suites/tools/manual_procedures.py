@@ -96,20 +96,16 @@ def test_the_task_file_runs_a_healthy_web_server_until_ctrl_c(master, daemons, m
     assert run(mesos, f"curl 127.0.0.1:{port}").returncode == 7
 
 
-def test_the_commands_for_troubleshooting_run(master, agent, mesos):  # noqa: F811
+def test_the_runbook_for_a_failed_task_shows_its_cause(master, agent, mesos):  # noqa: F811
     batch = Batch(master.address, "web")
-    batch.launch(["web.1"], "echo out of luck; exit 7")
-    batch.wait(["web.1"])
+    batch.launch(["web-3"], "echo out of $((3 + 4)) lives >&2; exit 7")
+    batch.wait(["web-3"])
     eventually(lambda: mesos.json("task list --state failed"), 60, interval=0.1)
-    output = ""
-    for line in "".join(blocks("runbooks/README.md", "console")).splitlines():
-        done = run(mesos, line)
-        # The test machine's own disk may be full, which the doctor reports.
-        assert done.returncode in ((0, 1, 2) if line.startswith("mesos doctor") else (0,)), (line, done.stderr)
-        assert done.stdout, (line, done.stderr)
-        output += done.stdout
+
+    (command,) = blocks("runbooks/task-fails.md", "sh cause")
+    output = run(mesos, command).stdout
     assert "Command exited with status 7" in output
-    assert "out of luck" in output
+    assert "out of 7 lives" in output
 
 
 #: Stands in for the init script of Debian's zookeeperd, which would start a server on the test machine when it is installed.

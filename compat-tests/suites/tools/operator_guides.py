@@ -12,6 +12,7 @@ from harness.cli import Mesos
 from harness.cluster import OurAgent
 from harness.ensemble import run
 from harness.procedures import agent, blocks, master  # noqa: F401
+from harness.shown_output import step
 from harness.v1_tasks import MULTI
 from harness.waiting import eventually
 
@@ -47,16 +48,22 @@ def offered_cpus(scheduler):
 
 def test_two_teams_are_offered_what_their_quota_allows(master, agents, schedulers, follow):  # noqa: F811
     agents(cpus=8, mem=8192)
-    assert "batch" in follow("reference/sharing", "weights", "quota")
+    for label in "weights", "quota", "check":
+        step("guides/share.md", label).check(follow("guides/share", label))
     assert [(one["role"], one["weight"]) for one in http.get_json(master.address, "/weights")] == [("web", 3)]
     assert offered_cpus(schedulers(name="web", roles=["web"], capabilities=MULTI).subscribe()) == 4
+
+    follow("guides/share", "undo")
+    assert all(one["weight"] == 1 for one in http.get_json(master.address, "/weights"))
+    assert "cpus" not in follow("guides/share", "check")
 
 
 def test_a_volume_is_created_on_a_reservation_and_both_are_released(master, agent, follow):  # noqa: F811
     volume = agent.work_dir / "volumes/roles/db/pg-data"
-    follow("reference/sharing", "reserve", "volume")
+    follow("guides/share", "reserve", "volume")
     eventually(volume.exists, 60, "the agent creates the volume")
-    follow("reference/sharing", "release")
+    step("guides/share.md", "reserved").check(lambda: follow("guides/share", "reserved"))
+    step("guides/share.md", "release").check(follow("guides/share", "release"))
     eventually(lambda: not volume.exists() and not agent.state()["reserved_resources"], 60, "the agent releases both")
 
 

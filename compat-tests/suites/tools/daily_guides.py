@@ -1,0 +1,197 @@
+"""The guides for daily work, followed as written on separate machines, with their undo steps."""
+
+# ruff: noqa: F811
+
+import base64
+import ctypes
+import json
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from formats.machine import NEW_NETWORK
+from harness import plain_image
+from harness.long import long
+from harness.procedures import blocks
+from harness.scripted_registry import Registry
+from suites.tools.support.machines import MARKS, MASTERS, machines, site  # noqa: F401
+
+pytestmark = [*MARKS, long]
+
+
+def registry_on(host):
+    """A registry on the machine's own loopback address, where the agent needs no TLS."""
+
+    def start():
+        with open(f"/proc/{host.pid}/ns/net") as network:
+            assert ctypes.CDLL(None).setns(network.fileno(), NEW_NETWORK) == 0
+        return Registry()
+
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(start).result()
+
+
+@pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))
+def test_images_come_from_the_default_registry_a_private_one_and_a_mirror(site):
+    agent = site.host("agent1")
+    with registry_on(agent) as hub, registry_on(agent) as own:
+        hub.publish("busybox")
+        own.publish("shop/web")
+        own.publish("hub/library/alpine")
+        own.demand(base64.b64encode(b"mesos:PASSWORD").decode())
+        site.configure("agent1", docker_registry=f"http://{hub.address}")
+
+        with site.reading("guides/images.md") as page:
+            for label in "enable", "check", "login", "private", "mirror":
+                script = page.script(label).replace("https://", "http://")
+                printed = agent.run(script.replace("registry.example", own.address))
+                page.compare(label, printed, optional=["^Waiting"])
+                site.wait_registered()
+            assert "mirrored" in site.run("mesos run --image alpine -- sh -c 'echo mirrored'")
+
+            page.do("undo", "agent1")
+            site.wait_registered()
+            assert "plain" in site.run("mesos run -- echo plain")
+
+
+def test_an_agent_is_added_and_removed_under_a_service(site):
+    with site.reading("guides/autoscale.md") as page:
+        site.install_agent("agent2")
+        page.do("start", "agent2")
+        page.see("added")
+        site.start_service(2)
+        page.see("load")
+
+        page.do("volumes")
+        page.do("drain")
+        page.do("undo")
+        site.run(page.script("drain"))
+        page.do("stop", "agent2")
+        page.do("gone")
+        page.see("check")
+    site.wait("mesos doctor")
+
+
+@pytest.mark.needs("mesos-preflight")
+def test_an_agent_changes_its_rack_with_its_task_and_then_its_id(site):
+    site.start_service(1)
+    before = running_tasks(site)
+    process = site.pid("agent1")
+    with site.reading("guides/change-agent.md") as page:
+        site.configure("agent1", resources="cpus:4;mem:8")
+        refusal = site.attempt(page.script("change"), "agent1")
+        assert site.pid("agent1") == process, refusal
+
+        site.install_agent("agent1")
+        page.do("change", "agent1")
+        page.see("check")
+        assert running_tasks(site) == before
+
+        page.do("drain")
+        page.do("undrain")
+        site.run(page.script("drain"))
+        page.do("readd", "agent1")
+        site.wait_registered()
+    assert [agent["id"][-2:] for agent in site.listed("agent")] == ["S1"]
+
+
+def running_tasks(site):
+    return [task["id"] for task in site.listed("task") if task["state"] == "TASK_RUNNING"]
+
+
+def test_a_task_survives_a_replaced_master_a_restore_and_its_undoing(machines):
+    machines.start_three_masters()
+    machines.start_agent()
+    machines.start_service(1)
+    before = running_tasks(machines)
+    machines.run("mesos quota set web --limit cpus:3")
+
+    machines.run("systemctl stop mesos-master", "master3")
+    with machines.reading("guides/replace-master.md") as page:
+        page.see("before")
+        page.do("stop", "master3")
+        page.do("start", "master3")
+        page.see("check")
+
+    with machines.reading("guides/backup.md") as page:
+        page.do("backup")
+        saved = machines.run("cat /var/lib/mesos/registry.json")
+        for name in MASTERS[1:]:
+            machines.write("/var/lib/mesos/registry.json", saved, name)
+        machines.run("mesos quota set web --limit cpus:2")
+
+        for change, limit in ("restore", "cpus:3"), ("undo", "cpus:2"):
+            for label in "stop", change, "start":
+                for name in MASTERS:
+                    page.do(label, name, varying=[r"old-[\d-]+"])
+            page.see("check")
+            assert limit in machines.run("mesos quota show")
+            assert running_tasks(machines) == before
+
+
+@pytest.mark.skipif(not shutil.which("prometheus"), reason="not installed: prometheus")
+def test_prometheus_scrapes_all_daemons_and_old_logs_are_deleted(machines):
+    machines.start_three_masters()
+    machines.start_agent()
+    (config,) = blocks("guides/monitor.md", "yaml")
+    (secured,) = blocks("guides/monitor.md", "yaml secured")
+    path = "/etc/prometheus/prometheus.yml"
+
+    with machines.reading("guides/monitor.md") as page:
+        page.see("metrics")
+        for text in config + secured, config + "global: {scrape_interval: 5s}":
+            machines.write(path, text)
+            page.do("validate")
+        machines.run(f"prometheus --config.file={path} &>prometheus.log &")
+        page.see("check", varying=[r"@\[.*"])
+
+        page.do("logs", "agent1")
+        machines.run("systemctl stop mesos-agent", "agent1")
+        old = machines.run("realpath /var/log/mesos/mesos-agent.INFO", "agent1").strip()
+        machines.run(f"touch -d '15 days ago' {old}; systemctl start mesos-agent", "agent1")
+        machines.wait(f"test ! -e {old}", "agent1")
+
+
+def test_a_password_is_rotated_under_a_service_and_then_revoked(machines):
+    path = "/etc/mesos/private/credentials.json"
+    secret = "/etc/mesos/private/web.secret"
+
+    def set_entries(*entries):
+        other = {"principal": "ops", "secret": "example"}
+        machines.write(path, json.dumps({"credentials": [other, *entries]}))
+
+    def start_scheduler(password):
+        machines.write(secret, password)
+        command = f"mesos run --principal web --secret-file {secret} --name shop --replicas 1"
+        machines.run(f"{command} -- sleep 900 &>{password}.log & echo $! >scheduler")
+        machines.wait(f"grep 1/1 {password}.log")
+
+    set_entries({"principal": "web", "secret": "OLD"})
+    machines.start_master(
+        credentials=path,
+        authenticate_http_readonly="true",
+        authenticate_http_readwrite="true",
+        authenticate_http_frameworks="true",
+        http_framework_authenticators="basic",
+    )
+    machines.start_agent()
+    start_scheduler("OLD")
+    task = machines.run("pidof sleep", "agent1")
+
+    with machines.reading("guides/passwords.md") as page:
+        set_entries(json.loads(blocks("guides/passwords.md", "json")[0]))
+        page.do("reload")
+        page.see("reloaded")
+        machines.wait("! kill $(cat scheduler)")
+        start_scheduler("NEW")
+
+        set_entries({"principal": "web", "secret": "NEW"})
+        page.do("reload")
+        machines.wait("curl -si -u web:OLD -d '' master1:5050/api/v1 | grep '401 Unauthorized'")
+        page.see("check")
+
+        set_entries()
+        page.do("reload")
+        page.see("revoked")
+    assert machines.run("pidof sleep", "agent1") == task
