@@ -13,6 +13,7 @@ from harness.cli import Mesos
 from harness.cluster import OurAgent, OurMaster
 from harness.ensemble import manual_blocks, run
 from harness.plugin_command import blocks
+from harness.shown_output import step
 from harness.v1_tasks import group
 
 pytestmark = [
@@ -110,7 +111,9 @@ def test_a_team_runs_a_task_and_a_service_with_its_own_principal(locked, tmp_pat
     mesos.settings.write_text(mesos.settings.read_text() + "[agent]\n".join(accounts))
 
     as_team = "run --role dev --user daemon"
-    assert mesos(f"{as_team} -- id -un") == "daemon\n"
+    shown = step("guides/share.md", "run")
+    command = shown.script.replace("mesos run --cluster web --role web --user www-data", as_team)
+    assert mesos(command) == shown.shown.replace("www-data", "daemon")
     with mesos.running(f"{as_team} --name api --replicas 1 -- sleep 600") as (process, wait):
         wait("1/1 running")
         mesos("framework teardown api --yes")

@@ -11,7 +11,7 @@ from harness.batch import Batch
 from harness.cli import Mesos
 from harness.cluster import OurAgent
 from harness.ensemble import run
-from harness.procedures import agent, blocks, master  # noqa: F401
+from harness.procedures import agent, blocks, master, printed  # noqa: F401
 from harness.shown_output import step
 from harness.v1_tasks import MULTI
 from harness.waiting import eventually
@@ -46,10 +46,11 @@ def offered_cpus(scheduler):
     return sum(one["scalar"]["value"] for offer in scheduler.offers() for one in offer["resources"] if one["name"] == "cpus")
 
 
-def test_two_teams_are_offered_what_their_quota_allows(master, agents, schedulers, follow):  # noqa: F811
+def test_two_teams_are_offered_what_their_quota_allows(master, agents, schedulers, follow, mesos):  # noqa: F811
     agents(cpus=8, mem=8192)
     for label in "weights", "quota", "check":
-        step("guides/share.md", label).check(follow("guides/share", label))
+        block = step("guides/share.md", label)
+        block.check(printed(mesos, block.script))
     assert [(one["role"], one["weight"]) for one in http.get_json(master.address, "/weights")] == [("web", 3)]
     assert offered_cpus(schedulers(name="web", roles=["web"], capabilities=MULTI).subscribe()) == 4
 

@@ -36,6 +36,16 @@ def test_every_finding_has_a_runbook_that_mentions_it():
         assert f"`{finding}`" in (RUNBOOKS / runbook_of(finding)).read_text()
 
 
+def test_doctor_names_the_same_runbooks_as_the_index():
+    source = (REPOSITORY / "src/outcomes/src/runbooks.rs").read_text()
+    named = dict(re.findall(r'^    \("(\w+)", "([\w-]+)"\),', source, re.M))
+    assert named == {
+        finding: page.removesuffix(".md")
+        for page, names in index().items()
+        for finding in filter(str.islower, names)
+    }
+
+
 def test_every_alert_names_its_runbook_or_the_index_of_its_findings():
     rules = (REPOSITORY / "scripts/packaging/monitoring/alerts.yml").read_text()
     alerts = rules.split("- alert: ")[1:]

@@ -175,7 +175,8 @@ def test_a_renewed_certificate_keeps_its_names_and_needs_no_restart(machines):
     create = steps("operate/tls-and-acls.md")[0].script
     machines.run("rmdir /etc/mesos/private\n" + create.replace("-days 365 ", "-days 10 "))
     settings = ["ENABLED=true", "SUPPORT_DOWNGRADE=true"]
-    settings += [f"{one.upper()}_FILE=/etc/mesos/private/{one}.pem" for one in ("key", "cert", "ca")]
+    for file in "key", "cert", "ca":
+        settings.append(f"{file.upper()}_FILE=/etc/mesos/private/{file}.pem")
     machines.write("/etc/default/mesos-master", "\n".join(f"LIBPROCESS_SSL_{s}" for s in settings))
     machines.start_master()
 
