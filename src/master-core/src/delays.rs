@@ -106,9 +106,11 @@ impl Master {
                 state.inverse_offers.get(id)?.deadline?,
                 config.offer_timeout?,
             ),
-            Timer::Allocation | Timer::RegistryGc | Timer::Permissions(_) | Timer::Question(_) => {
-                return None;
-            }
+            Timer::Allocation
+            | Timer::RegistryGc
+            | Timer::Permissions(_)
+            | Timer::Question(_)
+            | Timer::ReviewExit(_) => return None,
         })
     }
 }

@@ -143,10 +143,7 @@ impl Agent {
             return;
         }
         for task in &delivery.tasks {
-            let Some(info) = executor.queued(task) else {
-                warning!(self, [task], "Ignoring sending queued task '{task}' because the task has been killed");
-                continue;
-            };
+            let Some(info) = executor.queued(task) else { continue };
             self.launch_queued(&executor.framework, &executor.id, std::slice::from_ref(task));
             info!(self, [task, executor], "Sending queued task '{task}' to executor {executor}");
             let message = RunTaskMessage {

@@ -199,6 +199,12 @@ impl Executor {
         self.queued_groups.retain(|group| {
             group.tasks.iter().any(|t| queued.iter().any(|q| q.task_id == t.task_id))
         });
+
+        // A later task with this ID has its own settings, and must wait for its own delivery.
+        for delivery in self.deliveries.values_mut() {
+            delivery.tasks.retain(|id| id != task);
+            delivery.groups.retain(|group| group.tasks.iter().all(|t| t.task_id != info.task_id));
+        }
         Some(info)
     }
 

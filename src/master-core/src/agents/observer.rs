@@ -103,6 +103,7 @@ impl Master {
         observer.succession.has_ponged = true;
         let agent = observer.agent.clone();
         self.note_response(&agent);
+        self.reactivate_used_id(&agent);
         if self.removals.withdraw(&RemovalRequest::Unhealthy(agent.clone())) {
             info!(self, [agent], "Canceling transition of agent {agent} to UNREACHABLE because a pong was received!");
             self.state.counters.slave_unreachable_canceled += 1;

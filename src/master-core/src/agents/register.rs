@@ -148,7 +148,9 @@ impl Master {
         self.pending.registering.remove(&agent.pid);
         // The registration was an old retry. The agent has re-registered under its own ID, and would exit if given another.
         let present = self.agent_pids.get(&agent.pid);
-        if present.into_iter().flatten().any(|id| self.agent(id).is_some_and(|agent| agent.connected)) {
+        let mut present = present.into_iter().flatten().filter_map(|id| self.agent(id));
+        let mut returning = self.pending.reregistering.values();
+        if present.any(|other| other.connected) || returning.any(|report| report.pid == agent.pid) {
             warning!(self, [agent.id], "Discarding agent ID {} because the agent at {} has re-registered under another", agent.id, agent.pid);
             self.apply(RegistryOperation::RemoveSlave(Box::new(agent.info.to_proto())), Continuation::Discarded(agent.id));
             return;

@@ -52,6 +52,7 @@ impl Master {
         self.adopt(&mut agent, &tasks, executors);
         info!(self, [id, agent.pid], "Re-registered agent {agent} with {}", agent.total_resources);
         let agent = self.add_agent(agent, options);
+        self.deactivate_unused_ids(&agent.pid);
         self.record_holders(&agent);
         tasks.iter().for_each(|task| self.task_added(task.clone()));
         for task in completed_tasks {

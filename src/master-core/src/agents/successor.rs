@@ -9,7 +9,7 @@ use std::time::Duration;
 use proto::mesos::Uuid;
 use record::info;
 
-use crate::ids::AgentId;
+use crate::ids::{AgentId, Pid};
 use crate::launches::is_launching;
 use crate::master::Master;
 use crate::state::Agent;
@@ -25,6 +25,14 @@ pub(super) struct Succession {
     pub(super) has_ponged: bool,
     /// Its resource version, and when it first registered.
     candidate: Option<Box<(Uuid, Instant)>>,
+}
+
+/// Whether another process would inherit more than the ID.
+fn is_in_use(agent: &Agent) -> bool {
+    !agent.tasks.is_empty()
+        || !agent.executors.is_empty()
+        || !agent.operations.is_empty()
+        || !agent.checkpointed_resources().is_empty()
 }
 
 impl Master {
@@ -68,6 +76,30 @@ impl Master {
             })
     }
 
+    /// Stops the offers of unused IDs until they become unreachable. The agent would ignore their
+    /// launches, and report their operations under its own ID.
+    pub(super) fn deactivate_unused_ids(&mut self, pid: &Pid) {
+        for id in self.agent_pids.get(pid).cloned().unwrap_or_default() {
+            if self.is_unused_id(&id) {
+                self.deactivate_agent(&id);
+            }
+        }
+    }
+
+    /// Undoes that for an ID that is in use after all, because the reregistration was a late
+    /// message of a predecessor.
+    pub(super) fn reactivate_used_id(&mut self, id: &AgentId) {
+        let seemed_unused = self
+            .agent(id)
+            .is_some_and(|agent| agent.connected && !agent.active && !agent.deactivated);
+
+        if seemed_unused && let Some(agent) = self.agent_mut(id) {
+            agent.active = true;
+            self.allocator.activate_agent(id);
+            info!(self, [id], "Reactivating agent {id}, whose ID is in use");
+        }
+    }
+
     /// Whether a registration comes from this agent's own process, which has been given tasks.
     /// It keeps its ID even if the link has broken meanwhile. The next ping makes it reregister.
     pub(super) fn is_retry_with_tasks(&self, id: &AgentId, version: Option<&Uuid>) -> bool {
@@ -85,13 +117,14 @@ impl Master {
             .agent(id)
             .filter(|agent| agent.connected && agent.resource_version.as_ref() != version);
         // An agent that has reregistered already had its ID.
-        let has_reregistered = other.is_some_and(|agent| agent.reregistered_time.is_some());
+        let is_taken =
+            other.is_some_and(|agent| agent.reregistered_time.is_some() || is_in_use(agent));
         let observer = other
             .map(|agent| agent.observer)
             .and_then(|observer| self.observers.get_mut(&observer));
         let succession = observer
             .map(|observer| &mut observer.succession)
-            .filter(|succession| succession.has_ponged || has_reregistered);
+            .filter(|succession| succession.has_ponged || is_taken);
         let (Some(succession), Some(version)) = (succession, version) else {
             return false;
         };

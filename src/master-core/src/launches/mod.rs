@@ -17,10 +17,11 @@
 //! | Input | Module |
 //! |---|---|
 //! | KILL, SHUTDOWN, and the loss of a task, an agent or a framework | `orders` |
-//! | Launches and exits of executors | `runs` |
+//! | Launches and exits of executors | `runs`, `early_exits` |
 //! | Reregistrations | `reports` |
 //! | Status updates | `updates`, `ends` |
 
+mod early_exits;
 mod ends;
 mod orders;
 mod reports;
@@ -35,6 +36,7 @@ use crate::Resources;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use crate::state::{BoundedMap, State, Task};
 
+pub(crate) use early_exits::RunId;
 pub(crate) use ends::is_acknowledged;
 pub(crate) use reports::Report;
 pub(crate) use updates::Subject;
@@ -109,7 +111,7 @@ pub(crate) enum Decision {
     ListExecutor(FrameworkId, Box<ExecutorInfo>),
     /// The agent's report lacks the executor.
     RemoveUnreportedExecutor(ExecutorKey),
-    /// The launch that should start the executor was lost or refused.
+    /// The launch that should start the executor was lost or refused, or it exited early.
     RemoveUnstartedExecutor(ExecutorKey),
 }
 
@@ -136,6 +138,7 @@ struct AgentRecord {
 pub(crate) struct Launches {
     latest: Generation,
     agents: BTreeMap<AgentId, AgentRecord>,
+    early_exits: BTreeMap<(AgentId, ExecutorKey), early_exits::EarlyExit>,
     /// The latest ends of tasks that were not listed. The others are in their framework's completed tasks.
     unlisted_ends: VecDeque<ends::End>,
     removed_frameworks: BoundedMap<FrameworkId, ()>,
@@ -146,6 +149,7 @@ impl Default for Launches {
         Self {
             latest: Generation::REPORTED,
             agents: BTreeMap::new(),
+            early_exits: BTreeMap::new(),
             unlisted_ends: VecDeque::new(),
             removed_frameworks: BoundedMap::new(MAX_REMOVED_FRAMEWORKS),
         }
