@@ -34,8 +34,14 @@ pub fn show(report: Report, template: &Template, healthy: usize, wanted: usize) 
     } else {
         "running"
     };
+    let prefix = match report {
+        // At a takeover, the health of the replicas is not known yet.
+        Report::UpdateStarted(_) => String::new(),
+        _ => format!("{healthy}/{wanted} {state}  "),
+    };
+
     for line in lines(report, template) {
-        log(&format!("{healthy}/{wanted} {state}  {line}"));
+        log(&format!("{prefix}{line}"));
     }
 }
 

@@ -163,7 +163,8 @@ impl Session {
                 }
             }
             // A master that has just started refuses the first attempts.
-            Event::Disconnected(_) if self.started.elapsed() < QUIET_PERIOD => {}
+            Event::Disconnected(_)
+                if self.framework_id.is_empty() && self.started.elapsed() < QUIET_PERIOD => {}
             Event::Disconnected(cause) => {
                 self.disconnections += 1;
                 // A teardown also closes the stream, which only the next attempt reveals.

@@ -180,7 +180,9 @@ impl Scheduler {
                 self.placement.backoff.blame_agent(self.now, &task.agent);
             }
             let delay = self.placement.backoff.record_failure(self.now);
-            self.report(Report::Backoff(delay));
+            if matches!(self.goal, Goal::Replicas(wanted) if self.live().count() < wanted) {
+                self.report(Report::Backoff(delay));
+            }
         }
     }
 

@@ -10,8 +10,8 @@ use super::{Goal, Input};
 
 const THREE: Goal = Goal::Replicas(3);
 
-fn seeds() -> std::ops::Range<u64> {
-    0..std::env::var("RUN_SEEDS").map_or(150, |count| count.parse().unwrap())
+fn seeds(default: u64) -> std::ops::Range<u64> {
+    0..std::env::var("RUN_SEEDS").map_or(default, |count| count.parse().unwrap())
 }
 
 fn started(goal: Goal, agents: usize) -> World {
@@ -23,7 +23,7 @@ fn started(goal: Goal, agents: usize) -> World {
 #[test]
 fn any_faults_end_with_exactly_the_wanted_replicas() {
     let mut kills = 0;
-    for seed in seeds() {
+    for seed in seeds(150) {
         let wanted = 1 + seed as usize % 4;
         let mut world = World::new(Goal::Replicas(wanted), 2 + seed as usize % 3, seed);
         world.inject_faults(30);
@@ -36,12 +36,12 @@ fn any_faults_end_with_exactly_the_wanted_replicas() {
         assert!(world.is_idle(), "seed {seed}");
         kills += world.kills;
     }
-    assert!(kills > seeds().count(), "the model hardly tests kills");
+    assert!(kills > seeds(150).count(), "the model hardly tests kills");
 }
 
 #[test]
 fn a_single_task_never_runs_twice_and_an_interrupt_always_ends_the_wait() {
-    for seed in seeds() {
+    for seed in seeds(150) {
         let mut world = World::new(Goal::Once, 2, seed);
         world.inject_faults(5);
         world.feed(Input::Interrupt);

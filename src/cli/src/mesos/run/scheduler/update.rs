@@ -10,6 +10,7 @@
 //! Each step follows from the tasks alone, so any later process can continue. Only `Failed` must
 //! be remembered, which a label of the framework does.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use super::offers::count_by_agent;
@@ -111,20 +112,42 @@ impl Scheduler {
         // An old replica on an inactive agent may well serve, but cannot be counted on.
         let serving = self.live().filter(|task| self.serves(task, agents)).count();
         let required = wanted - usize::from(needs_room);
-        let load = count_by_agent(self.live());
-        let victim = self
+        let candidates = self
             .live()
             .filter(|task| self.is_old(&task.id))
             .filter(|task| {
                 !self.is_healthy(task)
                     || serving >= required + usize::from(self.serves(task, agents))
             })
-            .filter(|task| !needs_room || self.makes_room(task, agents))
-            .max_by_key(|task| (!self.serves(task, agents), load.get(&task.agent)));
-        match victim.map(|task| task.id.clone()) {
+            .filter(|task| !needs_room || self.makes_room(task, agents));
+
+        match self.choose_victim(candidates.collect(), agents) {
             Some(id) => self.kill(&id, Report::Replaced),
             None => self.report_inactive_agent(agents),
         }
+    }
+
+    /// Prefers a replica that does not serve, then one whose room spreads the new replicas better,
+    /// and then one on a crowded agent.
+    fn choose_victim(&self, candidates: Vec<&Task>, agents: &Agents) -> Option<String> {
+        let all = count_by_agent(self.live());
+        let new = count_by_agent(self.live().filter(|task| !self.is_old(&task.id)));
+        let fewest_new_with_room = agents
+            .iter()
+            .filter(|(_, room)| room.slots(self.options()) > 0)
+            .map(|(agent, _)| new.get(agent).copied().unwrap_or(0))
+            .fold(usize::MAX, usize::min);
+
+        let victim = candidates.into_iter().min_by_key(|task| {
+            let new_on_agent = new.get(&task.agent).copied().unwrap_or(0);
+            (
+                self.is_healthy(task),
+                agents.contains_key(&task.agent),
+                new_on_agent.min(fewest_new_with_room),
+                Reverse(all.get(&task.agent)),
+            )
+        });
+        victim.map(|task| task.id.clone())
     }
 
     fn report_inactive_agent(&mut self, agents: &Agents) {

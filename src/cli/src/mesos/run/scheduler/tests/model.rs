@@ -79,8 +79,8 @@ pub struct World {
     pub hoarded_agent: Option<usize>,
     /// A program that fails after this many seconds.
     pub crashing: Option<(&'static str, u64)>,
-    /// The number of tasks that fit on an agent.
-    pub capacity: usize,
+    /// The number of tasks that fit on each agent.
+    pub capacity: Vec<usize>,
     template: Template,
     /// The framework's label.
     failed_version: Option<String>,
@@ -125,7 +125,7 @@ impl World {
             scheduler: Scheduler::new(goal, template.clone(), Start::default(), seed),
             hoarded_agent: None,
             crashing: None,
-            capacity: 4,
+            capacity: vec![4; agents],
             template,
             failed_version: None,
             has_acknowledged_failure: false,
@@ -350,7 +350,7 @@ impl World {
     }
 
     fn free_memory(&self, agent: usize) -> f64 {
-        TASK_MEMORY * (self.capacity - self.placement()[agent]) as f64
+        TASK_MEMORY * (self.capacity[agent] - self.placement()[agent]) as f64
     }
 
     fn offer(&mut self) {

@@ -11,7 +11,7 @@ fn seeded(seed: u64) -> (World, usize) {
     let agents = 1 + seed as usize % 3;
     let each = 1 + seed as usize / 3 % 2;
     let mut world = World::new(Goal::Replicas(agents * each), agents, seed);
-    world.capacity = each + seed as usize / 6 % 2;
+    world.capacity.fill(each + seed as usize / 6 % 2);
     world.run(30);
     if seed.is_multiple_of(5) {
         world.remove_versions();
@@ -31,7 +31,7 @@ fn assert_only(world: &World, program: &str, wanted: usize, seed: u64) {
 
 #[test]
 fn kills_restarts_failovers_and_partitions_end_with_exactly_the_new_replicas() {
-    for seed in seeds() {
+    for seed in seeds(36) {
         let (mut world, wanted) = seeded(seed);
         world.update_to("-- v2");
         world.inject(
@@ -46,7 +46,7 @@ fn kills_restarts_failovers_and_partitions_end_with_exactly_the_new_replicas() {
 
 #[test]
 fn crashes_may_end_an_update_but_not_the_supervision() {
-    for seed in seeds() {
+    for seed in seeds(36) {
         let (mut world, wanted) = seeded(seed);
         world.update_to("-- v2");
         world.inject(
@@ -61,7 +61,7 @@ fn crashes_may_end_an_update_but_not_the_supervision() {
 
 #[test]
 fn a_broken_version_costs_at_most_one_replica_and_can_be_rolled_back() {
-    for seed in seeds() {
+    for seed in seeds(36) {
         let (mut world, wanted) = seeded(seed);
         world.crashing = Some(("v2", seed % 11));
         world.update_to("-- v2");
@@ -76,14 +76,17 @@ fn a_broken_version_costs_at_most_one_replica_and_can_be_rolled_back() {
 
 #[test]
 fn an_update_adds_one_replica_at_a_time_and_keeps_the_spread() {
-    let mut world = started(THREE, 3);
-    world.update_to("-- v2");
-    for _ in 0..90 {
-        world.run(1);
-        assert!((3..=4).contains(&world.placement().iter().sum::<usize>()));
+    for capacity in [[4, 4, 4], [4, 1, 1], [1, 2, 1]] {
+        let mut world = started(THREE, 3);
+        world.capacity = capacity.into();
+        world.update_to("-- v2");
+        for _ in 0..90 {
+            world.run(1);
+            assert!((3..=4).contains(&world.placement().iter().sum::<usize>()));
+        }
+        assert_eq!((world.count("v2"), world.launches), (3, 6));
+        assert_eq!(world.placement(), [1, 1, 1]);
     }
-    assert_eq!((world.count("v2"), world.launches), (3, 6));
-    assert_eq!(world.placement(), [1, 1, 1]);
 }
 
 #[test]
