@@ -12,10 +12,12 @@ import pytest
 
 from formats.machine import own_network, why_not
 from harness import http, jvm_packages
+from harness.cli import Mesos
 from harness.cluster import REPOSITORY
 from harness.election import server  # noqa: F401
 from harness.frameworks import framework
 from harness.long import long
+from harness.own_cluster import OwnCluster
 from suites.frameworks.support import jvm
 from suites.frameworks.support.batch_team import BatchTeam
 
@@ -124,6 +126,29 @@ def test_workers_outlive_the_master_and_singularity_and_a_killed_one_is_replaced
     singularity.start()
     singularity.api("PUT", "/requests/request/worker/scale", instances=3)
     assert singularity.running(3) > workers
+
+
+@pytest.mark.needs("mesos")
+def test_a_drain_keeps_the_last_workers_and_awaits_replacements(
+    singularity, target, daemons, tmp_path
+):
+    master = singularity.world.master
+    mesos = Mesos(tmp_path, master.address)
+    (first,) = mesos.json("agent list")
+    singularity.api("POST", "/requests", id="worker", requestType="WORKER", instances=2)
+    singularity.deploy("worker", "one", "exec sleep 3600")
+    old = singularity.running(2)
+    OwnCluster(daemons, target, master=master, hostname="spare")
+
+    error = mesos(f"agent drain {first['id']} --yes --wait-healthy=5s --min-healthy=0s", status=6)
+    assert "last running replica" in error and "has no Mesos health check" in error
+    assert singularity.running(2) == old
+
+    singularity.api("PUT", "/requests/request/worker/scale", instances=3)
+    singularity.running(3)
+    with mesos.running(f"agent drain {first['id']} --yes --wait-healthy") as (process, sees):
+        assert process.wait(600) == 0, sees("")
+    assert len(jvm.ids(jvm.tasks(master, NAME)) - old) == 3
 
 
 @pytest.mark.ours_only("Apache Mesos has no --offer_policy")

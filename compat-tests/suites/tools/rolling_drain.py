@@ -179,7 +179,9 @@ def test_a_label_names_a_service_across_frameworks(start_cluster, target, tmp_pa
     for words in (listed[1]["id"], "db --framework standby"):
         assert [task["id"] for task in mesos.json(f"service show {words}")["tasks"]] == ["standby"]
     error = mesos("agent drain a --yes --wait-healthy=2s --min-healthy=0s", status=6)
-    assert "service db of several frameworks: the next drain would stop its last healthy replica" in error
+    assert "service db of several frameworks: the next drain would stop its last running replica" in error
+    assert "Warning: service db of framework standby has no Mesos health check" in error
+    assert "--min-healthy" in error and "MESOS_HTTP" in error
     assert states(mesos) == ["deactivated"]
 
 

@@ -1,26 +1,39 @@
 //! The decisions of a rolling drain: when the next agents may be drained, and when their replicas have been replaced.
 //!
-//! Mesos knows neither services nor jobs. A guess about them may add a wait here, but never removes one.
+//! Mesos knows neither services nor jobs, unless a framework has [declared](crate::declared) them.
+//! A guess about them may add a wait here, but never removes one.
 //!
 //! | Module | Question |
 //! |---|---|
 //! | `groups` | Which tasks may be replicas of one service? |
 //! | `stability` | For how long has a task been healthy? |
 //! | `readiness` | May these agents be drained now? |
+//! | `moves` | What comes next: a wait, the move of one replica, or the drain? |
+//! | `mobility`, `room` | Can a replica run elsewhere, and does an agent have room for it? |
+//! | `preview` | What should the operator know beforehand? |
 //! | `replacement` | Has each replica that this run stopped been replaced? |
 //! | `history` | Has each replica that another drain stopped been replaced? |
 
 mod groups;
 mod history;
+mod mobility;
+mod moves;
+mod preview;
 mod readiness;
 mod replacement;
+mod room;
 mod stability;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use self::groups::{Group, GroupKey};
 pub use self::groups::{Outage, is_named, outages, relied_on};
+use self::moves::Moves;
+pub use self::moves::{Move, Step};
+pub use self::preview::{movable_services, unchecked_services};
 use self::replacement::Expectation;
+pub use self::replacement::NO_REPLACEMENT;
 use self::stability::Stability;
 use crate::index::Index;
 use crate::{Condition, Observation, Task};
@@ -48,6 +61,9 @@ pub struct Settings {
     pub min_healthy_seconds: f64,
     /// The time limit. For this long after the start of the run, possible jobs may finish undisturbed.
     pub job_seconds: f64,
+    /// Whether the master can kill single tasks.
+    pub can_kill: bool,
+    pub max_grace_period: Option<Duration>,
 }
 
 /// The cluster at one moment of a run.
@@ -73,7 +89,10 @@ pub struct Guard {
     drained: AgentIds,
     /// Kept for the whole run, so that a replacement that fails late still stops it.
     expectations: BTreeMap<GroupKey, Expectation>,
+    moves: Moves,
     notes: Vec<String>,
+    /// All notes so far.
+    noted: BTreeSet<String>,
 }
 
 /// A reading, arranged for lookups.
@@ -81,11 +100,13 @@ struct Scene<'a> {
     reading: &'a Reading<'a>,
     index: Index<'a>,
     groups: BTreeMap<GroupKey, Group<'a>>,
+    /// The replicas that this run has killed. They may still be listed as healthy.
+    killed: BTreeSet<TaskKey>,
 }
 
 impl Scene<'_> {
     fn is_leaving(&self, task: &Task<'_>) -> bool {
-        self.reading.draining.contains(&*task.agent_id)
+        self.reading.draining.contains(&*task.agent_id) || self.killed.contains(&task_key(task))
     }
 
     /// Whether it was one of several workers of a framework that has ended, such as a Spark application.
@@ -111,6 +132,12 @@ impl Guard {
         }
     }
 
+    /// The declared jobs on `agents`. Unlike possible jobs, they hold up a drain until they end.
+    pub fn running_jobs(&mut self, reading: &Reading<'_>, agents: &AgentIds) -> Vec<String> {
+        let scene = self.observe(reading);
+        self.declared_jobs(&scene, agents)
+    }
+
     /// The tasks on `agents` that may still finish by themselves.
     pub fn unfinished_jobs(&mut self, reading: &Reading<'_>, agents: &AgentIds) -> Vec<String> {
         let scene = self.observe(reading);
@@ -118,19 +145,6 @@ impl Guard {
             return Vec::new();
         }
         readiness::unfinished_jobs(&scene, agents)
-    }
-
-    /// If there is no obstacle, records the replicas on `agents`, which the caller must then drain.
-    pub fn try_begin(&mut self, reading: &Reading<'_>, agents: &AgentIds) -> Vec<String> {
-        let scene = self.observe(reading);
-        let mut obstacles = self.missing_in(&scene);
-        if obstacles.is_empty() {
-            obstacles = self.dangers(&scene, agents);
-        }
-        if obstacles.is_empty() {
-            self.expect_replacements(&scene, agents);
-        }
-        obstacles
     }
 
     /// The replicas that drains have stopped, and that have no lasting replacement.
@@ -149,6 +163,12 @@ impl Guard {
     /// What has been given up since the last call.
     pub fn take_notes(&mut self) -> Vec<String> {
         std::mem::take(&mut self.notes)
+    }
+
+    fn note(&mut self, text: String) {
+        if self.noted.insert(text.clone()) {
+            self.notes.push(text);
+        }
     }
 
     fn missing_in(&mut self, scene: &Scene<'_>) -> Vec<String> {
@@ -172,6 +192,7 @@ impl Guard {
             reading,
             index,
             groups,
+            killed: self.moves.killed.clone(),
         }
     }
 
@@ -186,7 +207,14 @@ impl Guard {
         let crashed = group
             .tasks
             .iter()
-            .filter(|task| task.condition() == Condition::Crashed && task.started > start);
+            .filter(|task| task.started > start)
+            .filter(|task| {
+                // A scheduler that checks health itself kills the replicas that fail.
+                task.condition() == Condition::Crashed
+                    || !task.has_health_check
+                        && !scene.is_leaving(task)
+                        && group.was_relaunched(task)
+            });
         let longest = LONGEST_PROBATION_SECONDS.max(self.settings.job_seconds / 2.0);
         crashed
             .map(|task| longest.min(2.0 * task.duration()))

@@ -2,8 +2,14 @@
 
 #[path = "drain/endings.rs"]
 mod endings;
+#[path = "drain/moves.rs"]
+mod moves;
+#[path = "drain/room.rs"]
+mod room;
 
-use outcomes::drain::{AgentIds, Guard, Reading, Settings, outages, relied_on};
+use std::time::Duration;
+
+use outcomes::drain::{AgentIds, Guard, Reading, Settings, Step, outages, relied_on};
 use outcomes::{Agent, Framework, Task};
 use proto::mesos::TaskState::{self, TaskFailed, TaskFinished, TaskKilled, TaskRunning};
 use proto::mesos::task_status::Reason;
@@ -12,6 +18,7 @@ struct Site {
     reading: Reading<'static>,
     guard: Guard,
     has_health_checks: bool,
+    hardware: room::Hardware,
 }
 
 fn ids(agents: &str) -> AgentIds {
@@ -25,6 +32,7 @@ impl Site {
             reading: Reading::default(),
             guard: Guard::default(),
             has_health_checks,
+            hardware: room::Hardware::default(),
         };
         site.reading.now.time = 1e6;
         for task in tasks.split_whitespace() {
@@ -50,6 +58,8 @@ impl Site {
             ignored: ignored.iter().map(ToString::to_string).collect(),
             min_healthy_seconds: 10.0,
             job_seconds: 600.0,
+            can_kill: true,
+            max_grace_period: Some(Duration::from_secs(60)),
         });
     }
 
@@ -97,9 +107,14 @@ impl Site {
         self.guard.missing(&self.reading).is_empty()
     }
 
+    fn next_step(&mut self, agents: &str) -> Step {
+        let state = self.hardware.state(&self.reading.now);
+        self.guard.next_step(&self.reading, &ids(agents), &state)
+    }
+
     #[track_caller]
     fn drain(&mut self, agent: &str) {
-        assert_eq!(self.guard.try_begin(&self.reading, &ids(agent)), [""; 0]);
+        assert_eq!(self.next_step(agent), Step::Drain);
         self.drain_without_guard(agent);
     }
 
@@ -117,7 +132,10 @@ impl Site {
 
     #[track_caller]
     fn refuses(&mut self, agents: &str, cause: &str) {
-        let obstacles = self.guard.try_begin(&self.reading, &ids(agents)).join("; ");
+        let obstacles = match self.next_step(agents) {
+            Step::Wait(obstacles) => obstacles.join("; "),
+            step => panic!("{step:?}"),
+        };
         assert!(obstacles.contains(cause), "{obstacles:?}");
     }
 

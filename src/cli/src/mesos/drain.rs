@@ -3,6 +3,7 @@
 mod batch;
 mod health;
 mod observer;
+mod obstacles;
 mod probes;
 mod rolling;
 mod selection;
@@ -13,8 +14,8 @@ use std::time::Duration;
 
 pub use self::selection::Selection;
 use super::client::Write;
-use super::cluster::{Cluster, Snapshot};
-use super::model::{Agent, AgentState, Task, name_and_id};
+use super::cluster::Cluster;
+use super::model::{Agent, AgentState, name_and_id};
 use super::names::Named as _;
 use super::output::{counted, note};
 use super::plan::{Preview, Touched};
@@ -61,7 +62,8 @@ pub struct Drain {
     /// How many agents may be draining at a time
     #[arg(long, value_name = "N", default_value = "1")]
     max_parallel: NonZeroUsize,
-    /// Wait after each agent until its services are healthy elsewhere, at most for this long [default: 10m]
+    /// Let jobs finish, move replicas, and wait until services are healthy elsewhere, at most for
+    /// this long at each step [default: 10m]
     #[arg(long, value_name = "DURATION", require_equals = true, num_args = 0..=1, default_missing_value = "10m", value_parser = time::duration)]
     wait_healthy: Option<Duration>,
     /// How long a replacement must stay healthy before it counts
@@ -70,6 +72,12 @@ pub struct Drain {
     /// Do not wait for this service, job or framework; can be repeated
     #[arg(long, value_name = "NAME", requires = "wait_healthy")]
     ignore: Vec<String>,
+}
+
+impl Wait {
+    fn option_without_value(self) -> Option<&'static str> {
+        (self.wait == Some(None)).then_some("--wait")
+    }
 }
 
 enum Undo {
@@ -107,7 +115,7 @@ impl Target {
         );
         let mut touched = Touched::agents(&snapshot, &[agent]);
         if matches!(undo, Undo::Impossible) {
-            touched.warnings = warnings::outages(&snapshot, &[&[agent]]);
+            touched.warnings = warnings::unguarded(&snapshot, &[agent]);
         }
         let proceed = match undo {
             Undo::Possible => self.preview.allows(&change, &touched, cluster.format)?,
@@ -149,38 +157,6 @@ impl Drain {
             None => AgentState::Draining,
         };
         report(cluster, &agent, state.as_str())
-    }
-
-    /// The agents whose tasks may be down at the same time.
-    fn groups<'a>(&self, agents: &'a [&'a Agent]) -> Vec<&'a [&'a Agent]> {
-        match self.wait_healthy {
-            Some(_) => rolling::split(agents)
-                .1
-                .chunks(self.max_parallel.get())
-                .collect(),
-            None => vec![agents],
-        }
-    }
-
-    fn warnings(&self, snapshot: &Snapshot, agents: &[&Agent]) -> Vec<String> {
-        let mut warnings = warnings::outages(snapshot, &self.groups(agents));
-        let selected = warnings::ids(agents);
-        let is_spare =
-            |agent: &Agent| agent.state == AgentState::Active && !selected.contains(&agent.id);
-        if self.wait_healthy.is_some() && !snapshot.agents.iter().any(is_spare) {
-            warnings.push("no active agent would be left for the replacements".to_owned());
-        }
-        for name in &self.ignore {
-            let has_name = |task: &Task| {
-                outcomes::drain::is_named(&task.observation(), &task.framework_name, name)
-            };
-            if !snapshot.tasks.iter().any(has_name) {
-                warnings.push(format!(
-                    "--ignore '{name}' matches no task's service or framework"
-                ));
-            }
-        }
-        warnings
     }
 
     fn call<'a>(&self, agent: &'a Agent) -> Write<'a> {

@@ -26,6 +26,8 @@ pub(super) struct Group<'a> {
     pub(super) is_replicated: bool,
     /// Otherwise its tasks must not stop together, but their replacements may get other numbers.
     pub(super) keeps_its_name: bool,
+    /// The declared number of replicas.
+    pub(super) wanted: Option<usize>,
 }
 
 impl GroupKey {
@@ -55,6 +57,40 @@ impl<'a> Group<'a> {
         self.tasks.iter().copied().filter(|task| task.is_live())
     }
 
+    pub(super) fn live_on(&self, agents: &AgentIds) -> Vec<&'a Task<'a>> {
+        self.live()
+            .filter(|task| agents.contains(&*task.agent_id))
+            .collect()
+    }
+
+    /// Without a health check, Mesos only knows that a replica runs.
+    pub(super) fn good_state(&self) -> &'static str {
+        let example = self.live().next().or(self.tasks.last().copied());
+        if example.is_some_and(|task| task.has_health_check) {
+            "healthy"
+        } else {
+            "running"
+        }
+    }
+
+    /// Whether it was killed on request, and a launch followed that no later loss explains.
+    pub(super) fn was_relaunched(&self, task: &Task<'_>) -> bool {
+        if task.condition() != Condition::Stopped {
+            return false;
+        }
+
+        let next_loss = self
+            .tasks
+            .iter()
+            .filter(|other| !other.is_live() && other.condition() != Condition::Stopped)
+            .map(|other| other.updated)
+            .filter(|time| *time > task.updated)
+            .fold(f64::INFINITY, f64::min);
+        self.tasks
+            .iter()
+            .any(|other| other.started > task.updated && other.started < next_loss)
+    }
+
     /// The longest run of a task that has finished like a job, if there is one.
     pub(super) fn longest_job_seconds(&self, now: f64) -> Option<f64> {
         self.job_durations(now).into_iter().reduce(f64::max)
@@ -68,6 +104,10 @@ impl<'a> Group<'a> {
     }
 
     fn job_durations(&self, now: f64) -> Vec<f64> {
+        if self.wanted.is_some() {
+            return Vec::new();
+        }
+
         self.tasks
             .iter()
             .filter(|task| task.condition() == Condition::Finished && task.may_be_job())
@@ -115,17 +155,21 @@ pub fn is_named(task: &Task<'_>, framework_name: &str, name: &str) -> bool {
         || possible_names(task).iter().any(|possible| possible == name)
 }
 
+pub(super) fn is_ignored(index: &Index<'_>, task: &Task<'_>, ignored: &[String]) -> bool {
+    let framework_name = index.framework_name(&task.framework_id);
+    ignored
+        .iter()
+        .any(|name| is_named(task, framework_name, name))
+}
+
 pub(super) fn of<'a>(index: &Index<'a>, ignored: &[String]) -> BTreeMap<GroupKey, Group<'a>> {
     let mut groups = BTreeMap::<GroupKey, Group<'a>>::new();
     for ((framework_id, listed_name), tasks) in &index.services {
-        let framework_name = index.framework_name(framework_id);
+        let wanted = index.wanted(framework_id, listed_name, tasks);
         // Two frameworks that each count their tasks both have a `task-0`, by coincidence.
         let has_one_name = tasks.iter().all(|task| task.name == tasks[0].name);
         for &task in tasks {
-            if ignored
-                .iter()
-                .any(|name| is_named(task, framework_name, name))
-            {
+            if task.declared_job || is_ignored(index, task, ignored) {
                 continue;
             }
             for name in possible_names(task) {
@@ -144,6 +188,7 @@ pub(super) fn of<'a>(index: &Index<'a>, ignored: &[String]) -> BTreeMap<GroupKey
                 key.framework_id = Some(framework_id.to_string());
                 let group = groups.entry(key).or_default();
                 group.is_listed |= is_listed;
+                group.wanted = group.wanted.or(wanted.filter(|_| is_listed));
                 group.keeps_its_name = true;
                 group.tasks.push(task);
             }
@@ -152,7 +197,7 @@ pub(super) fn of<'a>(index: &Index<'a>, ignored: &[String]) -> BTreeMap<GroupKey
     for (key, group) in &mut groups {
         let replicas = group.replicas(index.now.time);
         group.is_replicated = match key.framework_id {
-            Some(_) => replicas.len() > 1,
+            Some(_) => replicas.len() > 1 || group.wanted > Some(1),
             None => replicas
                 .iter()
                 .any(|task| task.framework_id != replicas[0].framework_id),

@@ -36,6 +36,20 @@ impl Guard {
         let is_selected = |task: &Task<'_>| self.settings.selected.contains(&*task.agent_id);
         let mut obstacles = Vec::new();
         for (key, group) in &scene.groups {
+            if let Some(wanted) = group.wanted {
+                if self.stable(scene, group).len() >= wanted {
+                    continue;
+                }
+                if group
+                    .tasks
+                    .iter()
+                    .any(|task| self.may_have_moved(task, &launches))
+                {
+                    obstacles.push(self.describe_shortage(scene, key, group, wanted));
+                    continue;
+                }
+            }
+
             let displaced: Vec<_> = group
                 .tasks
                 .iter()
@@ -66,6 +80,15 @@ impl Guard {
         obstacles
     }
 
+    /// Whether an earlier run may have killed it. No status tells such a kill from a scheduler's.
+    fn may_have_moved(&self, task: &Task<'_>, launches: &HashMap<&str, f64>) -> bool {
+        self.settings.can_kill
+            && self.settings.selected.contains(&*task.agent_id)
+            && matches!(task.condition(), Condition::Stopped | Condition::Finished)
+            && task.ran()
+            && task.updated >= launches[&*task.agent_id]
+    }
+
     /// Pairs each displaced replica with a later launch, and returns the rest.
     fn unreplaced<'a>(
         &self,
@@ -91,8 +114,11 @@ impl Guard {
             .iter()
             .copied()
             .filter(|task| match task.condition() {
+                _ if group.wanted.is_some() => false,
                 // The service was scaled down, unless the scheduler is trying again.
-                Condition::Stopped => task.ran() && task.updated >= last_attempt,
+                Condition::Stopped => {
+                    task.ran() && task.updated >= last_attempt && !group.was_relaunched(task)
+                }
                 Condition::Finished => task.may_be_job() && task.duration() >= shortest_run,
                 _ => false,
             });

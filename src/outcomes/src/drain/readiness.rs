@@ -1,7 +1,9 @@
 //! What must hold before agents are drained. A drain cannot be canceled.
 
-use super::groups::{Group, GroupKey};
-use super::{AgentIds, Guard, Scene};
+use std::collections::BTreeSet;
+
+use super::groups::{Group, GroupKey, is_ignored};
+use super::{AgentIds, Guard, Scene, TaskKey, task_key};
 use crate::{Condition, Task, WINDOW_SECONDS};
 
 /// A possible job may run for twice as long as the longest before it, and at least for this long.
@@ -17,7 +19,7 @@ pub(super) fn unfinished_jobs(scene: &Scene<'_>, agents: &AgentIds) -> Vec<Strin
             .live()
             .filter(|task| agents.contains(&*task.agent_id) && task.may_be_job())
             .min_by(|a, b| a.age(now).total_cmp(&b.age(now)));
-        let Some(task) = youngest else {
+        let Some(task) = youngest.filter(|_| group.wanted.is_none()) else {
             continue;
         };
         let longest = scene.groups[&everywhere].longest_job_seconds(now);
@@ -34,12 +36,38 @@ pub(super) fn unfinished_jobs(scene: &Scene<'_>, agents: &AgentIds) -> Vec<Strin
 }
 
 impl Guard {
-    pub(super) fn dangers(&self, scene: &Scene<'_>, agents: &AgentIds) -> Vec<String> {
+    pub(super) fn declared_jobs(&self, scene: &Scene<'_>, agents: &AgentIds) -> Vec<String> {
+        let index = &scene.index;
         let mut obstacles = Vec::new();
+        for ((_, name), tasks) in &index.services {
+            let running = tasks
+                .iter()
+                .filter(|task| task.declared_job && task.is_live())
+                .filter(|task| agents.contains(&*task.agent_id))
+                .filter(|task| !is_ignored(index, task, &self.settings.ignored))
+                .min_by_key(|task| &task.id);
+            if let Some(task) = running {
+                obstacles.push(format!(
+                    "job {name}: {} has not finished",
+                    index.locate(task)
+                ));
+            }
+        }
+        obstacles
+    }
+
+    /// The replicas in `movable` will have moved to other agents before the drain.
+    pub(super) fn dangers(
+        &self,
+        scene: &Scene<'_>,
+        agents: &AgentIds,
+        movable: &BTreeSet<TaskKey>,
+    ) -> Vec<String> {
+        let mut obstacles = self.declared_jobs(scene, agents);
         for (key, group) in &scene.groups {
             if (group.is_replicated || self.protects(key, group))
                 && !key.has_ended(&scene.index)
-                && let Some(danger) = self.danger(scene, key, group, agents)
+                && let Some(danger) = self.danger(scene, key, group, agents, movable)
             {
                 obstacles.push(format!("{}: {danger}", key.describe(&scene.index)));
             }
@@ -53,6 +81,7 @@ impl Guard {
         key: &GroupKey,
         group: &Group<'_>,
         agents: &AgentIds,
+        movable: &BTreeSet<TaskKey>,
     ) -> Option<String> {
         let index = &scene.index;
         let now = index.now.time;
@@ -83,6 +112,19 @@ impl Guard {
             return None;
         }
         let mut survivors = self.stable(scene, group);
+
+        // A replica that moves becomes the survivor, provided that another serves meanwhile.
+        let unclaimed = survivors
+            .iter()
+            .filter(|task| !scene.reading.claimed.contains(&*task.agent_id));
+        if affected
+            .iter()
+            .any(|task| movable.contains(&task_key(task)))
+            && (group.wanted.is_some() || unclaimed.count() > 1)
+        {
+            return None;
+        }
+
         survivors.retain(|task| !is_affected(task));
         if survivors
             .iter()
@@ -93,6 +135,7 @@ impl Guard {
         let unproven = others
             .iter()
             .find(|task| index.is_healthy(task) && !scene.is_leaving(task));
+        let last = format!("its last {} replica", group.good_state());
         Some(if let Some(task) = survivors.first() {
             format!(
                 "it would depend on {}, whose agent somebody else has just deactivated",
@@ -100,18 +143,21 @@ impl Guard {
             )
         } else if is_job {
             format!(
-                "{} has not finished. If it is not a job, the next drain would stop its last healthy replica",
+                "{} has not finished. If it is not a job, the next drain would stop {last}",
                 index.locate(first)
             )
         } else if let Some(task) = unproven {
             self.describe_probation(scene, group, task)
         } else if let Some(task) = others.iter().find(|task| index.is_cut_off(task)) {
             format!(
-                "{} is out of contact, so the next drain may stop its last healthy replica",
+                "{} is out of contact, so the next drain may stop {last}",
                 index.locate(task)
             )
         } else {
-            "the next drain would stop its last healthy replica. Move one to another agent, or accept the outage with --ignore".to_owned()
+            format!(
+                "the next drain would stop {last}. \
+                 Move one to another agent, or accept the outage with --ignore"
+            )
         })
     }
 }

@@ -2,9 +2,14 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use proto::mesos::TaskState;
+
 use super::groups::{Group, GroupKey};
-use super::{AgentIds, Guard, Scene, TaskKey, task_key};
+use super::{Guard, Scene, TaskKey, task_key};
 use crate::{Condition, Task, WINDOW_SECONDS};
+
+/// Ends the line about a service whose scheduler has launched nothing.
+pub const NO_REPLACEMENT: &str = "no replacement is under way yet";
 
 #[derive(Default)]
 pub(super) struct Expectation {
@@ -20,6 +25,14 @@ pub(super) struct Expectation {
     outlives_framework: bool,
     /// Each lowers the expected number by one. They are kept here because the leader forgets ended tasks.
     released: BTreeSet<TaskKey>,
+    /// The number of replicas before the drain.
+    original_count: usize,
+    /// The number that was expected at the last reading.
+    count: usize,
+    /// The replicas that were killed on request since the drain.
+    killed: BTreeSet<TaskKey>,
+    /// When the latest of them was seen to end, in seconds since the start of the run.
+    last_kill: Option<f64>,
     time: f64,
 }
 
@@ -36,6 +49,13 @@ impl Expectation {
         let last_finish = finished.map(|task| task.updated).fold(0.0, f64::max);
         for task in group.tasks.iter().filter(|task| task.updated >= self.time) {
             let key = task_key(task);
+            if task.condition() == Condition::Stopped
+                && !scene.index.is_completed(&task.framework_id)
+                && (task.state == TaskState::TaskKilling || self.killed.insert(key.clone()))
+            {
+                self.last_kill = Some(scene.reading.elapsed);
+            }
+
             let is_other = self.others.contains(&key);
             let was_counted = is_other || self.displaced.contains(&key);
             let is_released = match task.condition() {
@@ -65,25 +85,40 @@ impl Expectation {
         }
     }
 
-    fn expected_count(&self, group: &Group<'_>) -> usize {
+    fn expected_count(&self, scene: &Scene<'_>, group: &Group<'_>, probation: f64) -> usize {
+        if let Some(wanted) = group.wanted {
+            return wanted.min(self.original_count);
+        }
+
         let remaining = self.replicas().saturating_sub(self.released.len());
         if self.is_job {
             return remaining;
         }
         // Replicas that the scheduler has replaced, rather than given up, are still expected.
-        remaining.max(group.live().count().min(self.replicas()))
+        let count = remaining.max(group.live().count().min(self.original_count));
+
+        // Between a kill and the relaunch, a service looks as if it had been scaled down.
+        match self.last_kill {
+            Some(time) if scene.reading.elapsed - time < probation => count.max(self.count),
+            _ => count,
+        }
     }
 }
 
 impl Guard {
-    pub(super) fn expect_replacements(&mut self, scene: &Scene<'_>, agents: &AgentIds) {
+    pub(super) fn expect_replacements(
+        &mut self,
+        scene: &Scene<'_>,
+        is_displaced: impl Fn(&Task<'_>) -> bool,
+    ) {
         let time = scene.reading.now.time;
         for (key, group) in &scene.groups {
             let usual_seconds = group.usual_job_seconds(time).unwrap_or(f64::INFINITY);
             let mut expectation = Expectation {
                 shortest_retry_seconds: self.settings.min_healthy_seconds.min(usual_seconds / 2.0),
                 outlives_framework: group.is_listed
-                    && group.live().filter(|task| !task.may_be_job()).count() > 1,
+                    && group.live().filter(|task| !task.may_be_job()).count() > 1
+                    || group.wanted > Some(1),
                 is_job: group.longest_job_seconds(time).is_some(),
                 time,
                 ..Expectation::default()
@@ -93,17 +128,18 @@ impl Guard {
                     Condition::Starting => task.age(time) < WINDOW_SECONDS,
                     condition => condition == Condition::Healthy,
                 };
-                if (counts || task.ran()) && agents.contains(&*task.agent_id) {
+                if (counts || task.ran()) && is_displaced(task) {
                     expectation.displaced.insert(task_key(task));
                 } else if counts {
                     expectation.others.insert(task_key(task));
                 }
             }
             if !expectation.displaced.is_empty() && self.protects(key, group) {
+                expectation.original_count = expectation.replicas();
+                expectation.count = expectation.replicas();
                 self.expectations.insert(key.clone(), expectation);
             }
         }
-        self.drained.extend(agents.iter().cloned());
     }
 
     pub(super) fn unmet_expectations(&mut self, scene: &Scene<'_>) -> Vec<String> {
@@ -118,7 +154,7 @@ impl Guard {
                 }
                 if !self.replicated.contains(&key.in_all_frameworks()) {
                     let service = key.describe(&scene.index);
-                    self.notes.push(format!(
+                    self.note(format!(
                         "Not waiting for {service}: its framework has ended"
                     ));
                 }
@@ -127,7 +163,9 @@ impl Guard {
             let group = scene.groups.get(key).unwrap_or(&forgotten);
             let stable = self.stable(scene, group);
             expectation.record_releases(scene, group);
-            let expected = expectation.expected_count(group);
+            let expected =
+                expectation.expected_count(scene, group, self.probation_seconds(scene, group));
+            expectation.count = expected;
             if stable.len() < expected {
                 obstacles.push(self.describe_shortage(scene, key, group, expected));
                 return true;
@@ -170,8 +208,9 @@ impl Guard {
     ) -> String {
         let seconds = self.probation_seconds(scene, group);
         format!(
-            "{} must stay healthy for {seconds:.0} s",
-            scene.index.locate(task)
+            "{} must stay {} for {seconds:.0} s",
+            scene.index.locate(task),
+            group.good_state()
         )
     }
 
@@ -196,12 +235,16 @@ impl Guard {
                 .max_by(|a, b| a.updated.total_cmp(&b.updated))
         };
         let healthy = staying().filter(|task| index.is_healthy(task)).count();
+        let good = group.good_state();
+        let stopping = group.tasks.iter().find(|task| {
+            task.state == TaskState::TaskKilling || task.is_live() && scene.is_leaving(task)
+        });
         let cause = if let Some(task) = latest(Condition::Healthy).filter(|_| healthy >= expected) {
             self.describe_probation(scene, group, task)
         } else if let Some(task) = latest(Condition::Unhealthy) {
             format!("{} fails its health check", index.locate(task))
         } else if let Some(task) = latest(Condition::Starting) {
-            format!("{} is not healthy yet", index.locate(task))
+            format!("{} is not {good} yet", index.locate(task))
         } else if let Some(task) = staying().find(|task| index.is_cut_off(task)) {
             format!("{} is out of contact", index.locate(task))
         } else if key
@@ -212,11 +255,13 @@ impl Guard {
             "its scheduler is not subscribed".to_owned()
         } else if let Some(task) = latest(Condition::Crashed) {
             format!("{} ended with {}", index.locate(task), task.ending())
+        } else if let Some(task) = stopping {
+            format!("{} is still stopping", index.locate(task))
         } else {
-            "no replacement is under way yet (if that lasts, its scheduler has found no room, or does not relaunch it)".to_owned()
+            NO_REPLACEMENT.to_owned()
         };
         format!(
-            "{}: {healthy} of {expected} replicas are healthy; {cause}",
+            "{}: {healthy} of {expected} replicas are {good}; {cause}",
             key.describe(index)
         )
     }

@@ -93,3 +93,46 @@ fn an_abandoned_deployment_is_no_lost_replica() {
     site.run_again(&[]);
     site.drain("a");
 }
+
+#[test]
+fn a_replacement_that_its_scheduler_kills_and_relaunches_is_still_awaited() {
+    let mut site = Site::unchecked("web@a web@z");
+    site.drain("a");
+    let mut replacement = site.launch("web@z");
+    assert!(site.is_restored_after(15.0));
+
+    for _ in 0..3 {
+        site.update(replacement, TaskKilled);
+        assert!(!site.is_restored_after(2.0));
+        replacement = site.launch("web@z");
+        assert!(!site.is_restored_after(15.0));
+    }
+    assert!(site.is_restored_after(15.0));
+}
+
+#[test]
+fn a_late_relaunch_shows_that_a_service_was_not_scaled_down() {
+    let mut site = Site::checked("web@a web@b");
+    site.drain("a");
+    let replacement = site.launch("web@z");
+    assert!(site.is_restored_after(10.0));
+
+    site.update(replacement, TaskKilled);
+    assert!(site.is_restored_after(10.0));
+    site.launch("web@z");
+    site.refuses("c", "must stay healthy");
+}
+
+#[test]
+fn a_resumed_drain_counts_a_relaunched_replacement_once() {
+    let mut site = Site::unchecked("web@a web@a web@z");
+    site.drain_without_guard("a");
+    let replacement = site.launch("web@z");
+    site.update(replacement, TaskKilled);
+    site.is_restored_after(1.0);
+
+    site.launch("web@z");
+    assert!(!site.is_restored_after(10.0));
+    site.launch("web@z");
+    assert!(site.is_restored_after(10.0));
+}

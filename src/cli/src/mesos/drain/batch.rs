@@ -7,9 +7,9 @@ use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::Instant;
 
-use super::health::Health;
+use super::health::{self, Health};
 use super::selection::Selection;
-use super::warnings::ids;
+use super::warnings::{self, ids};
 use super::{
     Drain, INTERVALS, STILL_DRAINING, Wait, reactivate_when_drained, rolling, state_of, wait,
 };
@@ -168,7 +168,9 @@ fn preview<'a>(
 
 pub async fn drain(cluster: &mut Cluster, command: &Drain) -> Result<(), Failure> {
     let snapshot = cluster.snapshot().await?;
-    let mut agents = command.selection.among(&snapshot.agents)?;
+    let option = command.wait.option_without_value();
+    let option = option.or(command.wait_healthy.map(|_| "--wait-healthy"));
+    let mut agents = command.selection.among(&snapshot.agents, option)?;
     // Drains that are already running count towards the limit.
     agents.sort_by_key(|agent| agent.state != AgentState::Draining);
     if command.wait_healthy.is_some() {
@@ -184,7 +186,18 @@ pub async fn drain(cluster: &mut Cluster, command: &Drain) -> Result<(), Failure
         command.max_parallel
     );
     let (change, mut touched) = preview(&snapshot, &agents, "Drain", &effect);
-    touched.warnings = command.warnings(&snapshot, &agents);
+
+    let mut health = None;
+    if let Some(limit) = command.wait_healthy {
+        let settings = health::settings(cluster, command, limit, ids(&agents)).await?;
+        let groups = rolling::split(&agents).1.chunks(command.max_parallel.get());
+        let groups: Vec<_> = groups.map(ids).collect();
+        touched.warnings = warnings::guarded(cluster, &snapshot, &groups, &settings).await?;
+        health = Some((limit, settings));
+    } else {
+        touched.warnings = warnings::unguarded(&snapshot, &agents);
+    }
+
     let names: Vec<_> = agents
         .iter()
         .map(|agent| name_or(&agent.hostname, &agent.id))
@@ -202,10 +215,10 @@ pub async fn drain(cluster: &mut Cluster, command: &Drain) -> Result<(), Failure
     }
     let mut results = Results::new(&agents, cluster.format);
     let all = async {
-        let Some(limit) = command.wait_healthy else {
+        let Some((limit, settings)) = health else {
             return drain_all(cluster, command, &agents, &mut results).await;
         };
-        let mut health = Health::new(command, limit, &snapshot, ids(&agents));
+        let mut health = Health::new(command, limit, &snapshot, settings);
         rolling::drain(cluster, command, &mut health, &agents, &mut results).await
     };
     let outcome = unless_interrupted(all).await;
@@ -318,7 +331,7 @@ async fn forget_drained(
 
 pub async fn deactivate(cluster: &Cluster, selection: &Selection) -> Result<(), Failure> {
     let snapshot = cluster.snapshot().await?;
-    let agents = selection.among(&snapshot.agents)?;
+    let agents = selection.among(&snapshot.agents, None)?;
     let (change, touched) = preview(
         &snapshot,
         &agents,
@@ -355,7 +368,7 @@ pub async fn reactivate(
     patience: Wait,
 ) -> Result<(), Failure> {
     let snapshot = cluster.snapshot().await?;
-    let mut agents = selection.among(&snapshot.agents)?;
+    let mut agents = selection.among(&snapshot.agents, patience.option_without_value())?;
     // The others need not wait for those that are still draining.
     agents.sort_by_key(|agent| agent.state == AgentState::Draining);
     let (change, touched) = preview(

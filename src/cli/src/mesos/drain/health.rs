@@ -1,141 +1,257 @@
-//! The waits of `--wait-healthy`. The rules are in `outcomes::drain`.
+//! The waits and moves of `--wait-healthy`. The rules are in `outcomes::drain`.
 
 use std::time::Duration;
 
-use client::Observed;
-use outcomes::drain::{AgentIds, Guard, Reading, Settings};
+use client::{KillTask, Observed};
+use libprocess::http::StatusCode;
+use outcomes::drain::{AgentIds, Guard, Move, Settings, Step};
+use proto::mesos::v1::master::response::GetState;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::observer::{Observer, gaps};
+use super::observer::{Observer, full_state, gaps};
+use super::obstacles::Obstacles;
+use super::rolling::within;
 use super::warnings::shortened;
 use super::{Drain, INTERVALS};
 use crate::mesos::cluster::{Cluster, Snapshot};
+use crate::mesos::model::Task;
 use crate::mesos::output::{escaped, note};
 use crate::mesos::{Failure, Kind};
 
 /// A large cluster takes longer to list, and is asked less often.
 const PAUSE_PER_WORK: u32 = 3;
 const LONGEST_INTERVAL: Duration = Duration::from_secs(1);
+/// A move that takes no longer than this, beyond `--min-healthy`, prints only one line.
+const USUAL_MOVE: Duration = Duration::from_secs(20);
 
-/// Returns the obstacles to a step.
-type Judge<'a> = &'a dyn Fn(&mut Guard, &Observed, &Reading<'_>) -> Vec<String>;
+#[derive(Clone, Copy)]
+enum Awaited<'a> {
+    EarlierDrains,
+    DeclaredJobs(&'a AgentIds),
+    PossibleJobs(&'a AgentIds),
+    NextStep(&'a AgentIds),
+    MovedReplica,
+    DrainedReplicas,
+}
+
+/// A move, and the observation that led to it.
+type Due = Box<(Move, Observed)>;
+
+enum Progress {
+    Blocked(Vec<String>),
+    Done(Option<Due>),
+}
+
+pub async fn settings(
+    cluster: &Cluster,
+    command: &Drain,
+    limit: Duration,
+    selected: AgentIds,
+) -> Result<Settings, Failure> {
+    let master = &cluster.master;
+    let response = master.probe(KillTask::ROUTE, master.headers()?).await?;
+
+    Ok(Settings {
+        selected,
+        ignored: command.ignore.clone(),
+        min_healthy_seconds: command.min_healthy.as_secs_f64(),
+        job_seconds: limit.as_secs_f64(),
+        can_kill: response.status != StatusCode::NOT_FOUND,
+        max_grace_period: command.max_grace_period,
+    })
+}
 
 pub struct Health {
     /// For each wait.
     pub limit: Duration,
+    /// The additional time that `--wait` gives tasks to stop.
+    stop_limit: Duration,
     min_healthy: Duration,
     guard: Guard,
     observer: Observer,
 }
 
 impl Health {
-    pub fn new(command: &Drain, limit: Duration, snapshot: &Snapshot, selected: AgentIds) -> Self {
+    pub fn new(command: &Drain, limit: Duration, snapshot: &Snapshot, settings: Settings) -> Self {
         Self {
             limit,
+            stop_limit: command.wait.wait.flatten().unwrap_or_default(),
             min_healthy: command.min_healthy,
-            observer: Observer::new(snapshot, &selected),
-            guard: Guard::new(Settings {
-                selected,
-                ignored: command.ignore.clone(),
-                min_healthy_seconds: command.min_healthy.as_secs_f64(),
-                job_seconds: limit.as_secs_f64(),
-            }),
+            observer: Observer::new(snapshot, &settings.selected),
+            guard: Guard::new(settings),
         }
     }
 
     /// Waits until all tasks are visible, and the replicas that earlier drains have stopped are replaced.
     pub async fn resume(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let judge: Judge<'_> = &|guard, observed, reading| match gaps(observed, reading) {
-            gaps if gaps.is_empty() => guard.missing(reading),
-            gaps => gaps,
-        };
-        self.until(cluster, judge).await
+        self.until(cluster, Awaited::EarlierDrains).await.map(drop)
     }
 
-    /// Waits until these agents can be drained.
+    /// Waits for jobs and moves replicas, until these agents can be drained.
     pub async fn prepare(
         &mut self,
         cluster: &mut Cluster,
         agents: &AgentIds,
     ) -> Result<(), Failure> {
-        let judge: Judge<'_> = &|guard, _, reading| guard.unfinished_jobs(reading, agents);
-        match self.until(cluster, judge).await {
-            // What has not finished is protected as a service.
-            Err(failure) if failure.kind == Kind::WaitExpired => {}
-            outcome => outcome?,
+        self.until(cluster, Awaited::DeclaredJobs(agents)).await?;
+
+        // What has not finished in time is protected as a service.
+        if let Err(failure) = self.until(cluster, Awaited::PossibleJobs(agents)).await
+            && failure.kind != Kind::WaitExpired
+        {
+            return Err(failure);
         }
-        let judge: Judge<'_> = &|guard, observed, reading| match gaps(observed, reading) {
-            gaps if gaps.is_empty() => guard.try_begin(reading, agents),
-            gaps => gaps,
-        };
-        self.observer.next.clone_from(agents);
-        let outcome = self.until(cluster, judge).await;
-        self.observer.next.clear();
-        outcome
+
+        while let Some(due) = self.until(cluster, Awaited::NextStep(agents)).await? {
+            let (replica, observed) = *due;
+            within(self.limit, self.kill(cluster, &replica, &observed)).await?;
+            self.until(cluster, Awaited::MovedReplica).await?;
+        }
+        Ok(())
     }
 
     /// Waits until the displaced services are healthy elsewhere.
     pub async fn restored(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        self.until(cluster, &|guard, _, reading| guard.missing(reading))
+        self.until(cluster, Awaited::DrainedReplicas)
             .await
+            .map(drop)
     }
 
-    /// Observes the cluster until `judge` finds no obstacle. Outlasts a change of leader.
-    async fn until(&mut self, cluster: &mut Cluster, judge: Judge<'_>) -> Result<(), Failure> {
-        let mut cause = "the leader has not answered".to_owned();
+    async fn kill(
+        &mut self,
+        cluster: &mut Cluster,
+        replica: &Move,
+        observed: &Observed,
+    ) -> Result<(), Failure> {
+        let kill = KillTask {
+            task: &Task {
+                id: replica.task_id.clone(),
+                framework_id: replica.framework_id.clone(),
+                slave_id: replica.agent_id.clone(),
+                ..Task::default()
+            },
+            grace_period: replica.grace_period,
+            force: None,
+        };
+
+        match cluster.master.kill_task(kill).await {
+            Ok(_) => {
+                note(&escaped(&format!("Moving {}", replica.description)));
+                self.guard
+                    .record_move(&self.observer.reading(observed), replica);
+            }
+            Err(failure) if failure.kind == Kind::Denied => self.guard.record_denial(replica),
+            // The next leader shows either a shortage or the same replica to kill.
+            Err(failure) => cluster.recover(failure).await?,
+        }
+        Ok(())
+    }
+
+    /// Observes the cluster until there is no obstacle. Outlasts a change of leader.
+    async fn until(
+        &mut self,
+        cluster: &mut Cluster,
+        awaited: Awaited<'_>,
+    ) -> Result<Option<Due>, Failure> {
         let mut limit = self.limit;
-        let mut outcome = timeout(limit, self.poll(cluster, judge, &mut cause)).await;
+        let mut quiet_for = Duration::ZERO;
+        if matches!(awaited, Awaited::MovedReplica) {
+            limit += self.stop_limit;
+            quiet_for = self.min_healthy + USUAL_MOVE;
+        }
+
+        let mut obstacles = Obstacles::new(quiet_for);
+        let mut outcome = timeout(limit, self.poll(cluster, awaited, &mut obstacles)).await;
+
         // A replica that became healthy in time may complete its probation, even if that is longer than the limit.
-        if outcome.is_err() && self.guard.has_replica_on_probation() {
+        let is_for_jobs = matches!(awaited, Awaited::DeclaredJobs(_));
+        if outcome.is_err() && !is_for_jobs && self.guard.has_replica_on_probation() {
             let extension = self.min_healthy + INTERVALS.1;
             limit += extension;
-            outcome = timeout(extension, self.poll(cluster, judge, &mut cause)).await;
+            outcome = timeout(extension, self.poll(cluster, awaited, &mut obstacles)).await;
         }
-        outcome.map_err(|_| {
-            let limit = humantime::format_duration(limit);
-            Kind::WaitExpired
-                .because(format!("Stopped after waiting {limit}: {cause}"))
-                .and("Fix the cause; 'mesos service show NAME' shows whether replacements have crashed")
-                .and("Run the command again to continue, with --ignore NAME for a service or job that may stop")
-                .and("Deactivated agents get no tasks until 'mesos agent undrain'")
-        })?
+        outcome.map_err(|_| obstacles.expired(limit))?
     }
 
     async fn poll(
         &mut self,
         cluster: &mut Cluster,
-        judge: Judge<'_>,
-        cause: &mut String,
-    ) -> Result<(), Failure> {
+        awaited: Awaited<'_>,
+        obstacles: &mut Obstacles,
+    ) -> Result<Option<Due>, Failure> {
         let mut interval = INTERVALS.0;
         loop {
             let began = Instant::now();
-            let observed = match self.observer.observe(cluster).await {
-                Ok(observed) => observed,
-                Err(failure) => {
-                    *cause = failure.to_string();
-                    cluster.outlast(failure).await?;
-                    continue;
-                }
-            };
-            let obstacles = judge(
-                &mut self.guard,
-                &observed,
-                &self.observer.reading(&observed),
-            );
+            let progress = self.check(cluster, awaited).await;
             for line in shortened(self.guard.take_notes()) {
                 note(&escaped(&line));
             }
-            if obstacles.is_empty() {
-                return Ok(());
+
+            match progress {
+                Ok(Progress::Done(due)) => return Ok(due),
+                Ok(Progress::Blocked(lines)) => obstacles.update(lines),
+                Err(failure) => {
+                    obstacles.record_failure(&failure);
+                    cluster.outlast(failure).await?;
+                    continue;
+                }
             }
-            let obstacles = escaped(&shortened(obstacles).join("; "));
-            if obstacles != *cause {
-                note(&format!("Waiting for {obstacles}"));
-                *cause = obstacles;
-            }
+
             sleep(interval.max(began.elapsed() * PAUSE_PER_WORK)).await;
             interval = LONGEST_INTERVAL.min(interval * 2);
         }
+    }
+
+    async fn check(
+        &mut self,
+        cluster: &Cluster,
+        awaited: Awaited<'_>,
+    ) -> Result<Progress, Failure> {
+        let next = match awaited {
+            Awaited::NextStep(agents) => agents,
+            _ => &AgentIds::new(),
+        };
+        let observed = self.observer.observe(cluster, next).await?;
+        let reading = self.observer.reading(&observed);
+
+        if matches!(awaited, Awaited::EarlierDrains | Awaited::NextStep(_)) {
+            let gaps = gaps(&observed, &reading);
+            if !gaps.is_empty() {
+                return Ok(Progress::Blocked(gaps));
+            }
+        }
+
+        let obstacles = match awaited {
+            Awaited::DeclaredJobs(agents) => self.guard.running_jobs(&reading, agents),
+            Awaited::PossibleJobs(agents) => self.guard.unfinished_jobs(&reading, agents),
+            Awaited::NextStep(agents) => return self.next_step(cluster, observed, agents).await,
+            Awaited::EarlierDrains | Awaited::MovedReplica | Awaited::DrainedReplicas => {
+                self.guard.missing(&reading)
+            }
+        };
+        if obstacles.is_empty() {
+            return Ok(Progress::Done(None));
+        }
+        Ok(Progress::Blocked(obstacles))
+    }
+
+    async fn next_step(
+        &mut self,
+        cluster: &Cluster,
+        observed: Observed,
+        agents: &AgentIds,
+    ) -> Result<Progress, Failure> {
+        let reading = self.observer.reading(&observed);
+        let state = if self.guard.may_move(&reading, agents) {
+            full_state(cluster).await?
+        } else {
+            GetState::default()
+        };
+
+        Ok(match self.guard.next_step(&reading, agents, &state) {
+            Step::Wait(obstacles) => Progress::Blocked(obstacles),
+            Step::Move(replica) => Progress::Done(Some(Box::new((replica, observed)))),
+            Step::Drain => Progress::Done(None),
+        })
     }
 }

@@ -2,9 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use client::Observed;
+use client::{Observed, Read};
 use outcomes::Question;
 use outcomes::drain::{AgentIds, Reading};
+use proto::mesos::v1::master::response::GetState;
 use tokio::time::Instant;
 
 use super::probes::{mark_silent_agents, server};
@@ -15,13 +16,13 @@ use crate::mesos::model::{Agent, AgentState, Task, TaskState, name_or};
 use crate::mesos::output::note;
 
 pub struct Observer {
-    /// The agents that are about to be drained.
-    pub next: AgentIds,
     start: Instant,
     /// The agents that were active at the start, and are not selected.
     spare: AgentIds,
     /// The agents that were unreachable or gone at the start. A drain may have come before that.
     removed: AgentIds,
+    /// The selected agents from which an earlier run may have moved replicas.
+    resumed: AgentIds,
     /// The agents that have been asked for their tasks.
     asked: AgentIds,
     /// The ended tasks of drained agents, which a busy or a new leader forgets.
@@ -40,7 +41,6 @@ fn ids_where(state: &Snapshot, is_wanted: impl Fn(&Agent) -> bool) -> AgentIds {
 impl Observer {
     pub fn new(snapshot: &Snapshot, selected: &AgentIds) -> Self {
         Self {
-            next: AgentIds::new(),
             start: Instant::now(),
             spare: ids_where(snapshot, |agent| {
                 agent.state == AgentState::Active && !selected.contains(&agent.id)
@@ -48,18 +48,26 @@ impl Observer {
             removed: ids_where(snapshot, |agent| {
                 matches!(agent.state, AgentState::Gone | AgentState::Unreachable)
             }),
+            resumed: ids_where(snapshot, |agent| {
+                agent.deactivated && selected.contains(&agent.id)
+            }),
             asked: AgentIds::new(),
             ended: HashMap::new(),
         }
     }
 
-    pub async fn observe(&mut self, cluster: &Cluster) -> Result<Observed, Failure> {
+    /// `next` are the agents that are about to be drained, if any.
+    pub async fn observe(
+        &mut self,
+        cluster: &Cluster,
+        next: &AgentIds,
+    ) -> Result<Observed, Failure> {
         let mut observed = cluster.master.observe().await?;
         for agent in &observed.state.agents {
             self.removed.remove(&agent.id);
         }
         self.add_forgotten(cluster, &mut observed.state).await;
-        mark_silent_agents(cluster, &mut observed, &self.next).await;
+        mark_silent_agents(cluster, &mut observed, next).await;
         Ok(observed)
     }
 
@@ -88,7 +96,11 @@ impl Observer {
     /// A new leader may not know the tasks that ended before its election. Their agents do.
     async fn add_forgotten(&mut self, cluster: &Cluster, state: &mut Snapshot) {
         let mut reported = Vec::new();
-        for agent in state.agents.iter().filter(|agent| has_begun(agent)) {
+        let emptied = state
+            .agents
+            .iter()
+            .filter(|agent| has_begun(agent) || self.resumed.contains(&agent.id));
+        for agent in emptied {
             let has_reregistered = agent.session[1] != 0;
             if !self.asked.insert(agent.id.clone()) || !has_reregistered {
                 continue;
@@ -110,6 +122,12 @@ impl Observer {
         let forgotten = self.ended.iter().filter(|(key, _)| !listed.contains(*key));
         state.tasks.extend(forgotten.map(|(_, task)| task.clone()));
     }
+}
+
+/// With the resources, executors and kill policies that an observation lacks.
+pub async fn full_state(cluster: &Cluster) -> Result<GetState, Failure> {
+    let state = cluster.ask(Read::GetState).await?.get_state;
+    state.ok_or_else(|| Failure::new("The master's response to GET_STATE has no state"))
 }
 
 /// Why tasks may be missing from a reading.

@@ -80,7 +80,7 @@ async fn deactivate(
     Ok(())
 }
 
-async fn within(
+pub async fn within(
     limit: Duration,
     request: impl Future<Output = Result<(), Failure>>,
 ) -> Result<(), Failure> {

@@ -9,7 +9,7 @@ use crate::mesos::model::{Agent, AgentState, name_and_id};
 use crate::mesos::names::Named as _;
 use crate::mesos::output::note;
 use crate::mesos::plan::Preview;
-use crate::mesos::{Failure, Kind};
+use crate::mesos::{Failure, Kind, time};
 
 #[derive(clap::Args)]
 pub struct Selection {
@@ -17,7 +17,7 @@ pub struct Selection {
     #[arg(value_name = "AGENT", required_unless_present = "attributes")]
     agents: Vec<String>,
     /// Select agents by attribute. If repeated, an agent must match every name, with any of the values given for it
-    #[arg(long = "attribute", value_name = "NAME:VALUE", value_parser = attribute, conflicts_with = "agents")]
+    #[arg(long = "attribute", value_name = "NAME:VALUE", value_parser = attribute)]
     attributes: Vec<Attribute>,
     #[command(flatten)]
     pub preview: Preview,
@@ -66,10 +66,19 @@ fn matches(attributes: &[Attribute], agent: &Agent) -> bool {
     attributes.iter().all(|one| has(&one.name))
 }
 
+fn with_duration_hint(failure: Failure, typed: &str, wait_option: Option<&str>) -> Failure {
+    match wait_option {
+        Some(option) if time::duration(typed).is_ok() => {
+            failure.and(&format!("To set a time limit, write {option}={typed}"))
+        }
+        _ => failure,
+    }
+}
+
 impl Selection {
     /// The agent, if exactly one is named.
     pub fn single(&self) -> Option<Target> {
-        let [agent] = &self.agents[..] else {
+        let ([agent], []) = (&self.agents[..], &self.attributes[..]) else {
             return None;
         };
         Some(Target {
@@ -79,14 +88,28 @@ impl Selection {
     }
 
     /// At least one agent, and each only once. Fails if any name is wrong.
-    pub fn among<'a>(&self, agents: &'a [Agent]) -> Result<Vec<&'a Agent>, Failure> {
+    /// `wait_option` is a given option that takes its duration only after `=`.
+    pub fn among<'a>(
+        &self,
+        agents: &'a [Agent],
+        wait_option: Option<&str>,
+    ) -> Result<Vec<&'a Agent>, Failure> {
         if !self.attributes.is_empty() {
-            return self.by_attributes(agents);
+            let Some(typed) = self.agents.first() else {
+                return self.by_attributes(agents);
+            };
+            let conflict = format!("--attribute cannot be used with the agent name '{typed}'");
+            return Err(with_duration_hint(
+                Failure::new(conflict),
+                typed,
+                wait_option,
+            ));
         }
-        let named = self
-            .agents
-            .iter()
-            .map(|typed| self.preview.find(agents, typed));
+
+        let named = self.agents.iter().map(|typed| {
+            let found = self.preview.find(agents, typed);
+            found.map_err(|failure| with_duration_hint(failure, typed, wait_option))
+        });
         let mut chosen = named.collect::<Result<Vec<_>, _>>()?;
         if let Some(gone) = chosen.iter().find(|agent| agent.state == AgentState::Gone) {
             let name = name_and_id(&gone.hostname, &gone.id);

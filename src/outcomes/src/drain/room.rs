@@ -1,0 +1,265 @@
+//! Whether the other agents have room for the replacements of replicas.
+//!
+//! Only resources and declared constraints are visible here. Quota, or a scheduler's own rules,
+//! can still prevent a launch.
+
+use std::collections::{BTreeMap, HashMap};
+
+use proto::mesos::v1::framework_info::capability;
+use proto::mesos::v1::master::response::GetState;
+use proto::mesos::v1::{AgentInfo, Resource, Task};
+
+use super::AgentIds;
+
+/// The key of the task labels that limit a service to some agents: `HOST` or `NAME:VALUE`.
+const ON: &str = "mesos.service.on";
+/// The key of the task labels that name a port that every replica needs.
+const PORT: &str = "mesos.service.port";
+
+/// Resources of one kind can replace each other.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Kind<'a> {
+    name: &'a str,
+    is_revocable: bool,
+    disk_source: Option<i32>,
+}
+
+impl<'a> Kind<'a> {
+    fn of(resource: &'a Resource) -> Self {
+        let source = resource.disk.as_ref().and_then(|disk| disk.source.as_ref());
+        Self {
+            name: &resource.name,
+            is_revocable: resource.revocable.is_some(),
+            disk_source: source.map(|source| source.r#type),
+        }
+    }
+}
+
+/// Thousandths of a scalar, or the number of values in ranges or a set.
+fn amount(resource: &Resource) -> u64 {
+    if let Some(scalar) = &resource.scalar {
+        return (scalar.value * 1000.0).round() as u64;
+    }
+    if let Some(set) = &resource.set {
+        return set.item.len() as u64;
+    }
+
+    let ranges = resource.ranges.iter().flat_map(|ranges| &ranges.range);
+    ranges
+        .map(|range| range.end.saturating_sub(range.begin).saturating_add(1))
+        .fold(0, u64::saturating_add)
+}
+
+pub(super) fn is_volume(resource: &Resource) -> bool {
+    resource.disk.iter().any(|disk| disk.persistence.is_some())
+}
+
+fn has_port(resource: &Resource, port: u64) -> bool {
+    let mut ranges = resource.ranges.iter().flat_map(|ranges| &ranges.range);
+    resource.name == "ports" && ranges.any(|range| (range.begin..=range.end).contains(&port))
+}
+
+fn reservation(resource: &Resource) -> Option<&str> {
+    resource.reservations.last()?.role.as_deref()
+}
+
+/// A role may also use the reservations of its ancestors.
+fn may_use(role: &str, reservation: Option<&str>) -> bool {
+    reservation.is_none_or(|owner| {
+        role.strip_prefix(owner)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    })
+}
+
+/// What the replacement of a task needs.
+pub(super) struct Demand<'a> {
+    pub(super) task: &'a Task,
+    /// Including those of its executor.
+    pub(super) resources: Vec<&'a Resource>,
+}
+
+impl<'a> Demand<'a> {
+    fn role(&self) -> &'a str {
+        self.resources
+            .iter()
+            .find_map(|resource| resource.allocation_info.as_ref()?.role.as_deref())
+            .unwrap_or("*")
+    }
+
+    fn label_values(&self, key: &str) -> Vec<&'a str> {
+        let labels = self.task.labels.iter().flat_map(|labels| &labels.labels);
+        labels
+            .filter(|label| label.key == key)
+            .map(|label| label.value())
+            .collect()
+    }
+
+    /// An agent must match every attribute's name, with any of the values given for it.
+    fn accepts(&self, agent: &AgentInfo) -> bool {
+        let mut matches = BTreeMap::<Option<&str>, bool>::new();
+        for constraint in self.label_values(ON) {
+            let (name, is_met) = match constraint.split_once(':') {
+                Some((name, value)) => (Some(name), has_attribute(agent, name, value)),
+                None => (None, agent.hostname == constraint),
+            };
+            *matches.entry(name).or_default() |= is_met;
+        }
+
+        matches.into_values().all(|is_met| is_met)
+    }
+}
+
+fn has_attribute(agent: &AgentInfo, name: &str, value: &str) -> bool {
+    let mut named = agent.attributes.iter().filter(|one| one.name == name);
+    named.any(|attribute| match (&attribute.text, &attribute.scalar) {
+        (Some(text), _) => text.value == value,
+        (_, Some(scalar)) => value.parse() == Ok(scalar.value),
+        _ => false,
+    })
+}
+
+/// An agent that can take replacements.
+#[derive(Clone)]
+struct Host<'a> {
+    info: &'a AgentInfo,
+    total: &'a [Resource],
+    /// By kind and by the role for which they are reserved.
+    free: BTreeMap<(Kind<'a>, Option<&'a str>), u64>,
+    used: Vec<&'a Resource>,
+    /// The fixed ports of planned replacements.
+    planned_ports: Vec<u64>,
+}
+
+impl<'a> Host<'a> {
+    fn new(info: &'a AgentInfo, total: &'a [Resource], used: Vec<&'a Resource>) -> Self {
+        let mut free = BTreeMap::<_, u64>::new();
+        for resource in total.iter().filter(|resource| !is_volume(resource)) {
+            let pool = free
+                .entry((Kind::of(resource), reservation(resource)))
+                .or_default();
+            *pool = pool.saturating_add(amount(resource));
+        }
+        for &resource in used.iter().filter(|resource| !is_volume(resource)) {
+            let pool = free
+                .entry((Kind::of(resource), reservation(resource)))
+                .or_default();
+            *pool = pool.saturating_sub(amount(resource));
+        }
+
+        Self {
+            info,
+            total,
+            free,
+            used,
+            planned_ports: Vec::new(),
+        }
+    }
+
+    fn has_gpus(&self) -> bool {
+        self.total
+            .iter()
+            .any(|resource| resource.name == "gpus" && amount(resource) > 0)
+    }
+
+    fn is_port_free(&self, port: u64, role: &str) -> bool {
+        self.total
+            .iter()
+            .any(|one| has_port(one, port) && may_use(role, reservation(one)))
+            && !self.used.iter().any(|one| has_port(one, port))
+            && !self.planned_ports.contains(&port)
+    }
+
+    /// This agent after the launch, if that fits.
+    fn after(&self, demand: &Demand<'_>) -> Option<Self> {
+        let role = demand.role();
+        let mut host = self.clone();
+        for port in demand.label_values(PORT) {
+            let port = port
+                .parse()
+                .ok()
+                .filter(|port| self.is_port_free(*port, role))?;
+            host.planned_ports.push(port);
+        }
+
+        for resource in &demand.resources {
+            let mut needed = amount(resource);
+            // Reserved resources go first, because other roles cannot use them.
+            for ((kind, owner), free) in host.free.iter_mut().rev() {
+                if *kind == Kind::of(resource) && may_use(role, *owner) {
+                    let taken = needed.min(*free);
+                    *free -= taken;
+                    needed -= taken;
+                }
+            }
+            if needed > 0 {
+                return None;
+            }
+        }
+        Some(host)
+    }
+}
+
+/// The free resources of the active agents. Offered resources count as free.
+pub(super) struct Room<'a> {
+    state: &'a GetState,
+    hosts: Vec<Host<'a>>,
+}
+
+impl<'a> Room<'a> {
+    pub(super) fn new(state: &'a GetState, excluded: &AgentIds) -> Self {
+        // An agent's `allocated_resources` omit the roles that the principal may not view.
+        let mut used = HashMap::<&str, Vec<&Resource>>::new();
+        for task in state.get_tasks.iter().flat_map(|list| &list.tasks) {
+            used.entry(&task.agent_id.value)
+                .or_default()
+                .extend(&task.resources);
+        }
+        for executor in state.get_executors.iter().flat_map(|list| &list.executors) {
+            let resources = &executor.executor_info.resources;
+            used.entry(&executor.agent_id.value)
+                .or_default()
+                .extend(resources);
+        }
+
+        let mut hosts = Vec::new();
+        for agent in state.get_agents.iter().flat_map(|list| &list.agents) {
+            if let Some(id) = &agent.agent_info.id
+                && agent.active
+                && !agent.deactivated()
+                && !excluded.contains(&id.value)
+            {
+                let used = used.remove(id.value.as_str()).unwrap_or_default();
+                hosts.push(Host::new(&agent.agent_info, &agent.total_resources, used));
+            }
+        }
+        Self { state, hosts }
+    }
+
+    /// Sets resources aside for a replacement, if an agent has them.
+    pub(super) fn take(&mut self, demand: &Demand<'_>) -> bool {
+        let is_offered_gpu_agents = self.is_offered_gpu_agents(demand.task);
+        for host in &mut self.hosts {
+            if demand.accepts(host.info)
+                && (is_offered_gpu_agents || !host.has_gpus())
+                && let Some(after) = host.after(demand)
+            {
+                *host = after;
+                return true;
+            }
+        }
+        false
+    }
+
+    /// By default, masters keep agents with GPUs from frameworks that lack the capability.
+    fn is_offered_gpu_agents(&self, task: &Task) -> bool {
+        let frameworks = self
+            .state
+            .get_frameworks
+            .iter()
+            .flat_map(|list| &list.frameworks);
+        frameworks
+            .filter(|one| one.framework_info.id.as_ref() == Some(&task.framework_id))
+            .flat_map(|one| &one.framework_info.capabilities)
+            .any(|one| one.r#type() == capability::Type::GpuResources)
+    }
+}

@@ -1,0 +1,198 @@
+//! Whether replicas can move to `z`, the only active agent.
+
+use outcomes::Observation;
+use outcomes::drain::Step;
+use proto::mesos::TaskState;
+use proto::mesos::v1::master::response::{GetState, get_agents, get_executors};
+use proto::mesos::v1::{self, Label, Resource, executor_info, resource, value};
+
+use super::Site;
+
+/// What the master's state has beyond an observation.
+pub(super) struct Hardware {
+    /// The template of all tasks.
+    pub(super) task: v1::Task,
+    /// The template of each task's executor.
+    executor: Option<v1::ExecutorInfo>,
+    spare: get_agents::Agent,
+}
+
+fn scalar(name: &str, value: f64) -> Resource {
+    Resource {
+        name: name.to_owned(),
+        scalar: Some(value::Scalar { value }),
+        ..Resource::default()
+    }
+}
+
+impl Default for Hardware {
+    fn default() -> Self {
+        let spare = br#"{
+            "active": true,
+            "version": "1.11.0",
+            "agent_info": {
+                "id": {"value": "z"},
+                "hostname": "z",
+                "attributes": [
+                    {"name": "rack", "type": "TEXT", "text": {"value": "r1"}},
+                    {"name": "row", "type": "SCALAR", "scalar": {"value": 7}}
+                ]
+            },
+            "total_resources": [
+                {"name": "cpus", "type": "SCALAR", "scalar": {"value": 8}},
+                {"name": "ports", "type": "RANGES", "ranges": {"range": [{"begin": 1, "end": 9}]}}
+            ]
+        }"#;
+        Self {
+            task: v1::Task {
+                resources: vec![scalar("cpus", 1.0)],
+                ..v1::Task::default()
+            },
+            executor: None,
+            spare: proto::json::from_str(spare).unwrap(),
+        }
+    }
+}
+
+impl Hardware {
+    pub(super) fn set_cpus(&mut self, cpus: f64) {
+        self.spare.total_resources[0] = scalar("cpus", cpus);
+    }
+
+    pub(super) fn state(&self, now: &Observation<'_>) -> GetState {
+        let mut state = GetState::default();
+        state.get_agents.get_or_insert_default().agents = vec![self.spare.clone()];
+
+        for observed in now
+            .tasks
+            .iter()
+            .filter(|task| task.state == TaskState::TaskRunning)
+        {
+            let mut task = self.task.clone();
+            task.task_id.value = observed.id.to_string();
+            task.framework_id.value = observed.framework_id.to_string();
+            task.agent_id.value = observed.agent_id.to_string();
+
+            if let Some(mut executor_info) = self.executor.clone() {
+                executor_info.framework_id = Some(task.framework_id.clone());
+                task.executor_id = Some(executor_info.executor_id.clone());
+                let executor = get_executors::Executor {
+                    executor_info,
+                    agent_id: task.agent_id.clone(),
+                };
+                state
+                    .get_executors
+                    .get_or_insert_default()
+                    .executors
+                    .push(executor);
+            }
+            state.get_tasks.get_or_insert_default().tasks.push(task);
+        }
+        state
+    }
+}
+
+fn moves_with(tasks: &str, change: impl FnOnce(&mut Hardware)) -> bool {
+    let mut site = Site::declared(tasks);
+    change(&mut site.hardware);
+    matches!(site.next_step("a"), Step::Move(_))
+}
+
+#[test]
+fn only_an_active_agent_that_is_offered_to_the_framework_has_room() {
+    assert!(moves_with("web@a", |all| all.set_cpus(1.0)));
+    assert!(!moves_with("web@a", |all| all.set_cpus(0.999)));
+    assert!(!moves_with("web@a", |all| all.spare.active = false));
+    assert!(!moves_with("web@a", |all| all.spare.deactivated = Some(true)));
+    assert!(!moves_with("web@a", |all| all
+        .spare
+        .total_resources
+        .push(scalar("gpus", 1.0))));
+}
+
+#[test]
+fn a_reservation_is_room_for_its_role_and_the_roles_below() {
+    for (role, fits) in [
+        ("eng", true),
+        ("eng/web", true),
+        ("engine", false),
+        ("*", false),
+    ] {
+        let moves = moves_with("web@a", |all| {
+            all.task.resources[0]
+                .allocation_info
+                .get_or_insert_default()
+                .role = Some(role.into());
+            all.spare.total_resources[0]
+                .reservations
+                .push(resource::ReservationInfo {
+                    role: Some("eng".into()),
+                    ..Default::default()
+                });
+        });
+        assert_eq!(moves, fits, "{role}");
+    }
+}
+
+#[test]
+fn declared_constraints_limit_the_room() {
+    for (tasks, key, values, fits) in [
+        ("web@a", "on", "a", false),
+        ("web@a", "on", "a z", true),
+        ("web@a", "on", "rack:r1 rack:r2 row:07", true),
+        ("web@a", "on", "rack:r1 row:8", false),
+        ("web@a", "port", "9", true),
+        ("web@a", "port", "10", false),
+        ("web@a", "port", "http", false),
+        ("web@a web@a", "port", "9", false),
+    ] {
+        let labels = values.split(' ').map(|value| Label {
+            key: format!("mesos.service.{key}"),
+            value: Some(value.to_owned()),
+        });
+        let moves = moves_with(tasks, |all| {
+            all.task
+                .labels
+                .get_or_insert_default()
+                .labels
+                .extend(labels)
+        });
+        assert_eq!(moves, fits, "{values}");
+    }
+}
+
+#[test]
+fn a_custom_executor_moves_with_its_only_task_and_needs_room_too() {
+    for (tasks, cpus, fits) in [
+        ("web@a", 7.0, true),
+        ("web@a", 8.0, false),
+        ("web@a web@a", 1.0, false),
+    ] {
+        let moves = moves_with(tasks, |all| {
+            all.executor.get_or_insert_default().resources = vec![scalar("cpus", cpus)];
+        });
+        assert_eq!(moves, fits);
+    }
+}
+
+#[test]
+fn a_task_in_a_group_or_with_a_volume_is_never_moved() {
+    let mut pod = Site::declared("web@a web@y");
+    pod.hardware
+        .executor
+        .get_or_insert_default()
+        .set_type(executor_info::Type::Default);
+    pod.drain("a");
+    pod.has_said("task group");
+
+    let mut volume = scalar("disk", 1.0);
+    volume
+        .disk
+        .get_or_insert_default()
+        .persistence
+        .get_or_insert_default();
+    let mut database = Site::declared("db@a db@a");
+    database.hardware.task.resources.push(volume);
+    database.refuses("a", "last healthy replica");
+    database.has_said("persistent volume");
+}
