@@ -82,6 +82,10 @@ def test_mesos_run_gets_the_gpus_that_it_asks_for(target, programs, tmp_path):
         mesos("run --gpus 2 -- true")
         assert [task["resources"]["gpus"] for task in mesos.json("task list --all")] == [2]
 
+        if target == "ours":
+            with mesos.running("run -- true") as (_, wait):
+                assert "FrameworkInfo" not in wait("Add --gpus")
+
 
 # upstream: NvidiaGpuTest.ROOT_CGROUPS_NVIDIA_GPU_DefaultExecutorVerifyDeviceAccess
 @long

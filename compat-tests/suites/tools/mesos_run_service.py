@@ -114,7 +114,8 @@ def test_replicas_are_spread_replaced_taken_over_and_torn_down(cluster_with):
     assert set(service.processes()) == set(before)
     service.start("--replicas 2")
     assert set(service.settle(2)) < set(before)
-    (framework,) = http.get_json(service.leader().address, "/frameworks")["frameworks"]
+    frameworks = http.get_json(service.leader().address, "/frameworks")["frameworks"]
+    (framework,) = [one for one in frameworks if one["name"] == "web"]
     assert labels_of(framework)["mesos.service.replicas.web"] == "2"
 
     service.mesos("framework teardown web --yes")

@@ -224,17 +224,26 @@ pub async fn answer(address: &str, credential: Option<(String, String)>, query: 
             ..Access::default()
         },
     );
-    answer_of(&master, query).await
+    answer_of(&master, query, &[]).await
 }
 
-/// Like [`answer`], with the caller's settings for TLS.
-pub async fn answer_of(master: &Server, query: &Query) -> Answer {
+/// Like [`answer`], with the caller's settings for TLS, and its own remedies for some reasons.
+pub async fn answer_of(master: &Server, query: &Query, remedies: &[(&str, &str)]) -> Answer {
     let (mut reasons, lines): (Vec<_>, Vec<_>) = match query
         .send(master)
         .await
         .and_then(|json| master.parse::<Report>(&json))
     {
-        Ok(Report { groups, notes, .. }) => {
+        Ok(Report {
+            mut groups, notes, ..
+        }) => {
+            for group in &mut groups {
+                if let Some((_, own)) = remedies.iter().find(|(reason, _)| *reason == group.reason)
+                {
+                    group.remedy = (*own).to_owned();
+                }
+            }
+
             let lines = groups
                 .iter()
                 .flat_map(|group| [group.heading()].into_iter().chain(group.lines(false)));

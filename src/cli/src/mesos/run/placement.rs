@@ -14,8 +14,8 @@ use super::backoff::Backoff;
 use super::pulls::{ImageSource, Pulls};
 use super::template::Template;
 
-/// The longest wait for an offer from a better agent.
-pub const SPREAD_TIMEOUT: Duration = Duration::from_secs(30);
+/// The longest wait for an offer from a better agent. Doctor reports a missing replica after 30 s.
+pub const SPREAD_TIMEOUT: Duration = Duration::from_secs(25);
 const LIST_INTERVAL: Duration = Duration::from_secs(3);
 
 /// A number of replicas for each agent.

@@ -23,6 +23,26 @@ const LAUNCH_INTERVAL: Duration = Duration::from_secs(2);
 const LONGEST_LAUNCH_INTERVAL: Duration = Duration::from_secs(10);
 const OFFER_INTERVAL: Duration = Duration::from_secs(30);
 
+const FAIR_SHARE_REMEDY: &str = "If this lasts, give the role a guarantee with 'mesos quota set'.";
+/// By reason. The master's remedies for these are meant for the author of a framework.
+const REMEDIES: [(&str, &str); 6] = [
+    (
+        "missing_capability",
+        "Add --gpus to use an agent with GPUs, or use other agents.",
+    ),
+    ("region", "Add an agent in the master's region."),
+    (
+        "reserved",
+        "Use one of these roles with --role, or remove the reservation.",
+    ),
+    (
+        "filtered",
+        "Check that these agents satisfy --on and --port.",
+    ),
+    ("fair_share", FAIR_SHARE_REMEDY),
+    ("allocation_policy", FAIR_SHARE_REMEDY),
+];
+
 pub struct Progress {
     template: Template,
     wait: watch::Sender<Option<Wait>>,
@@ -126,7 +146,7 @@ async fn report_offers(
     let mut printed = Vec::new();
     loop {
         refresh_leader(&mut cluster).await;
-        let answer = explain::answer_of(&cluster.master, &query).await;
+        let answer = explain::answer_of(&cluster.master, &query, &REMEDIES).await;
         // Apache Mesos gives no reasons, and our own declines are not the cause.
         if answer.reasons.iter().any(|reason| reason != "filtered") && answer.reasons != printed {
             note(&answer.lines.join("\n"));

@@ -21,10 +21,13 @@ pub type Agents = BTreeMap<String, Room>;
 
 #[derive(Clone, Debug, Default)]
 pub struct Room {
+    pub hostname: String,
     /// Whether it satisfies `--on`, and has the port of `--port`.
     pub is_suitable: bool,
     pub has_gpus: bool,
     pub free: Size,
+    /// How much the role must release before it is within its quota.
+    pub over_quota: Size,
     /// How many of the ports that satisfy `--port` are free.
     pub free_ports: u64,
 }
@@ -48,9 +51,11 @@ impl Room {
     pub fn without(&self, size: Size, port: Option<u64>, options: &Arguments) -> Self {
         let frees_port = port.is_some_and(|port| options.ports().contains(&port));
         Self {
-            free: std::array::from_fn(|index| self.free[index] + size[index]),
+            free: std::array::from_fn(|index| {
+                self.free[index] + (size[index] - self.over_quota[index]).max(0.0)
+            }),
             free_ports: self.free_ports + u64::from(frees_port),
-            ..*self
+            ..self.clone()
         }
     }
 }
@@ -123,13 +128,25 @@ pub fn of_agents(agents: &ListedAgents, roles: &ListedRoles, options: &Arguments
 impl ListedAgent {
     fn room(&self, roles: &ListedRoles, options: &Arguments) -> Room {
         let role = &options.role;
-        let ports = count_ports(&self.resources, options);
+        let reserved = self
+            .reserved_resources
+            .iter()
+            .filter(|(owner, _)| may_use(role, owner));
+        let usable = reserved
+            .map(|(_, amounts)| amounts)
+            .chain([&self.unreserved_resources]);
+        let usable_ports: Vec<_> = usable.flat_map(port_ranges).collect();
+        let ports = intersection(&usable_ports, &[options.ports().into_inner()]);
+        let used_ports = intersection(&ports, &port_ranges(&self.used_resources));
+
         Room {
+            hostname: self.hostname.clone(),
             is_suitable: constraints::allow(&options.on, &self.hostname, &self.attributes)
-                && (options.port.is_none() || ports > 0),
+                && (options.port.is_none() || !ports.is_empty()),
             has_gpus: amount(&self.resources, "gpus") > 0.0,
             free: SCALARS.map(|name| self.free(name, role, roles.allowance(role, name))),
-            free_ports: ports.saturating_sub(count_ports(&self.used_resources, options)),
+            over_quota: SCALARS.map(|name| (-roles.allowance(role, name)).max(0.0)),
+            free_ports: count(&ports).saturating_sub(count(&used_ports)),
         }
     }
 
@@ -140,7 +157,7 @@ impl ListedAgent {
         for (owner, total) in &self.reserved_resources {
             let used = self.used_of_reservation(name, owner);
             unreserved += used;
-            if role == owner || role.starts_with(&format!("{owner}/")) {
+            if may_use(role, owner) {
                 reserved += amount(total, name) - used;
             }
         }
@@ -156,6 +173,10 @@ impl ListedAgent {
             .filter_map(|used| used["scalar"]["value"].as_f64())
             .sum()
     }
+}
+
+fn may_use(role: &str, owner: &str) -> bool {
+    role == owner || role.starts_with(&format!("{owner}/"))
 }
 
 fn owner_of(resource: &Value) -> Option<&str> {
@@ -180,12 +201,19 @@ pub fn port_ranges(amounts: &Amounts) -> Vec<(u64, u64)> {
     ranges.collect()
 }
 
-fn count_ports(amounts: &Amounts, options: &Arguments) -> u64 {
-    let (lowest, highest) = options.ports().into_inner();
-    port_ranges(amounts)
-        .into_iter()
-        .map(|(first, last)| (last.min(highest) + 1).saturating_sub(first.max(lowest)))
-        .sum()
+fn intersection(left: &[(u64, u64)], right: &[(u64, u64)]) -> Vec<(u64, u64)> {
+    left.iter()
+        .flat_map(|one| {
+            right
+                .iter()
+                .map(|other| (one.0.max(other.0), one.1.min(other.1)))
+        })
+        .filter(|(first, last)| first <= last)
+        .collect()
+}
+
+fn count(ranges: &[(u64, u64)]) -> u64 {
+    ranges.iter().map(|(first, last)| last - first + 1).sum()
 }
 
 #[cfg(test)]
@@ -198,9 +226,8 @@ mod tests {
     fn room_depends_on_reservations_quota_ports_and_constraints() {
         let agents = json!({"slaves": [{
             "id": "a", "hostname": "node1", "active": true,
-            "resources": {"cpus": 8, "mem": 4096, "ports": "[80-80, 31000-31001]"},
-            "unreserved_resources": {"cpus": 4, "mem": 4096},
-            "reserved_resources": {"db": {"cpus": 4}},
+            "unreserved_resources": {"cpus": 4, "mem": 4096, "ports": "[80-80, 31000-31001]"},
+            "reserved_resources": {"db": {"cpus": 4, "ports": "[5432-5432]"}},
             "used_resources": {"cpus": 3, "ports": "[80-80]"},
             "used_resources_full": [
                 {"name": "cpus", "scalar": {"value": 2}, "reservations": [{"role": "db"}]},
@@ -208,6 +235,7 @@ mod tests {
         }]});
         let roles = json!({"roles": [
             {"name": "web", "quota": {"limit": {"cpus": 2}, "consumed": {"cpus": 1}}},
+            {"name": "over", "quota": {"limit": {"cpus": 2}, "consumed": {"cpus": 3}}},
         ]});
         let agents = serde_json::from_value(agents).unwrap();
         let roles = serde_json::from_value(roles).unwrap();
@@ -220,11 +248,20 @@ mod tests {
             ("--port", 2),
             ("--port 80", 0),
             ("--port 31000", 1),
+            ("--port 5432", 0),
+            ("--port 5432 --role db", 1),
             ("--gpus 1", 0),
         ] {
             let options = Arguments::of(&format!("--cpus 1 {words} -- serve"));
             let slots = of_agents(&agents, &roles, &options)["a"].slots(&options);
             assert_eq!(slots, expected, "{words}");
         }
+
+        let options = Arguments::of("--cpus 1 --role over -- serve");
+        let room = &of_agents(&agents, &roles, &options)["a"];
+        assert_eq!(
+            room.without(options.size(), None, &options).slots(&options),
+            0
+        );
     }
 }

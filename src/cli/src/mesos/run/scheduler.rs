@@ -30,11 +30,11 @@ use mesos_sdk::v1::types::{Offer, OfferId, TaskStatus};
 use self::confirmation::Confirmation;
 pub use self::tasks::{Phase, Task};
 pub use self::update::Update;
-use super::Arguments;
 use super::placement::{Launch, Placement};
 use super::pulls::Pulls;
 use super::room::Agents;
 use super::template::Template;
+use super::{Arguments, version};
 
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(15);
 
@@ -49,9 +49,11 @@ pub enum Goal {
 /// What a process knows at its start.
 #[derive(Default)]
 pub struct Start {
-    /// Whether it takes over an existing service.
-    pub is_takeover: bool,
     pub tasks: Vec<Task>,
+    /// The IDs of those that have a health check.
+    pub checked: Vec<String>,
+    /// The IDs of the live and ended tasks that are known to predate the update.
+    pub earlier: BTreeSet<String>,
     /// The version of the tasks whose ID has none.
     pub implicit_version: Option<String>,
     pub update: Update,
@@ -111,6 +113,8 @@ pub enum Report {
     Replaced(Task),
     /// This replica's agent is not active.
     UpdateWaits(Task),
+    /// With the host name of an agent that has room, but has not offered it.
+    UpdateAwaitsOffer(String),
     /// With the ID of the new replica that failed.
     UpdateFailed(String),
     UpdateComplete,
@@ -130,12 +134,14 @@ pub struct Scheduler {
     tasks: BTreeMap<String, Task>,
     confirmation: Confirmation,
     update: Update,
-    implicit_version: Option<String>,
-    /// The agent of the last [`Report::UpdateWaits`].
+    implicit_version: String,
+    /// The agent that the update last reported waiting for.
     awaited_agent: Option<String>,
     agent_timeout: Option<Duration>,
-    /// The tasks of [`Report::Relaunching`] during an update, whose failure must not end it.
-    relaunched: BTreeSet<String>,
+    /// The tasks whose failure does not end an update.
+    excused: BTreeSet<String>,
+    /// The versions that are known to have a health check.
+    checked_versions: BTreeSet<String>,
     is_offered_gpus: bool,
     is_subscribed: bool,
     /// The framework subscribes with its role suppressed, and the SDK keeps that setting across subscriptions.
@@ -149,12 +155,26 @@ pub struct Scheduler {
 impl Scheduler {
     pub fn new(goal: Goal, template: Template, start: Start, seed: u64) -> Self {
         let first_launches = match goal {
-            _ if start.is_takeover => 0,
+            _ if !start.tasks.is_empty() => 0,
             Goal::Replicas(wanted) => wanted,
             Goal::Once | Goal::Stop => 1,
         };
         let pulls = Pulls::new(&template.options, first_launches);
         let tasks = start.tasks.into_iter().map(|task| (task.id.clone(), task));
+
+        let implicit = start
+            .implicit_version
+            .unwrap_or_else(|| template.version.clone());
+        let checked_versions = start
+            .checked
+            .iter()
+            .map(|id| version::of_task(id).unwrap_or(&implicit).to_owned())
+            .chain(
+                template
+                    .has_health_check()
+                    .then(|| template.version.clone()),
+            )
+            .collect();
 
         Self {
             goal,
@@ -163,9 +183,10 @@ impl Scheduler {
             tasks: tasks.collect(),
             confirmation: Confirmation::default(),
             update: start.update,
-            implicit_version: start.implicit_version,
+            implicit_version: implicit,
             awaited_agent: None,
-            relaunched: BTreeSet::new(),
+            excused: start.earlier,
+            checked_versions,
             agent_timeout: start.agent_timeout,
             is_subscribed: false,
             wants_offers: false,
@@ -290,10 +311,16 @@ impl Scheduler {
     }
 
     fn is_healthy(&self, task: &Task) -> bool {
-        task.phase == Phase::Running
-            && task
-                .healthy
-                .unwrap_or(!self.placement.template.has_health_check())
+        task.phase == Phase::Running && self.passes_check(task)
+    }
+
+    fn passes_check(&self, task: &Task) -> bool {
+        task.healthy
+            .unwrap_or_else(|| !self.checked_versions.contains(self.version_of(&task.id)))
+    }
+
+    fn version_of<'a>(&'a self, id: &'a str) -> &'a str {
+        version::of_task(id).unwrap_or(&self.implicit_version)
     }
 
     fn report(&mut self, report: Report) {

@@ -115,6 +115,10 @@ impl Service<'_> {
                 counted(self.replicas, "replica")
             ));
         }
+        if !start.tasks.is_empty() && self.arguments.has_latest_image() && !self.arguments.pull {
+            log("New replicas use the agents' stored image. For a new build, use a new tag");
+        }
+
         let goal = Goal::Replicas(self.replicas);
         let mut session = Session::start(
             self.cluster.clone(),
@@ -175,10 +179,19 @@ impl Service<'_> {
             Update::Off
         };
 
+        // A rollback must not fail because a replica of the good version ends meanwhile.
+        let begins_update = found.version() != self.template.version;
+        let earlier = found.tasks.iter().filter(|_| begins_update);
+        let checked = found
+            .tasks
+            .iter()
+            .filter(|task| task.health_check.is_present());
+
         framework.id = Some(FrameworkId { value: found.id });
         framework.user = found.user;
         Start {
-            is_takeover: true,
+            earlier: earlier.map(|task| task.id.clone()).collect(),
+            checked: checked.map(|task| task.id.clone()).collect(),
             tasks,
             implicit_version: Some(implicit_version),
             update,

@@ -10,6 +10,7 @@ use crate::mesos::output::{counted, escaped, note};
 use crate::mesos::time;
 
 const ROLLBACK: &str = "To roll back, stop this process and run the previous command with --update";
+const RETRY: &str = "To try again, change any task option, for example with --env ATTEMPT=2";
 
 pub fn log(text: &str) {
     note(&format!("{}  {}", time::shown(time::now()), escaped(text)));
@@ -23,6 +24,7 @@ pub fn explain_old_replicas(update: Update, count: usize) {
         Update::Failed if count > 0 => {
             log(&format!("Update failed earlier. Keeping {replicas}"));
             log(ROLLBACK);
+            log(RETRY);
         }
         _ => {}
     }
@@ -63,7 +65,15 @@ fn lines(report: Report, template: &Template) -> Vec<String> {
         Report::Backoff(delay) => format!("Waiting {}s before the next launch", delay.as_secs()),
         Report::Relaunching(task) => format!("{} did not start. Trying the stored image", task.id),
         Report::StoredImage(task, cause) => messages::stored_image(&task, &cause),
-        Report::UpdateStarted(count) => return update_started(count, template),
+        Report::UpdateStarted(count) => format!(
+            "Updating {} to version {}",
+            counted(count, "replica"),
+            template.version
+        ),
+        Report::UpdateAwaitsOffer(host) => format!(
+            "The update waits for an offer from {host}, which has room. \
+             If none comes, make room with: mesos task kill OLD_REPLICA"
+        ),
         Report::UpdateWaits(task) => format!(
             "The update waits until the agent of {} on {} is active",
             task.id,
@@ -71,23 +81,11 @@ fn lines(report: Report, template: &Template) -> Vec<String> {
         ),
         Report::UpdateFailed(id) => {
             let line = format!("Update failed at {id}. The old replicas stay");
-            return vec![line, ROLLBACK.to_owned()];
+            return vec![line, ROLLBACK.to_owned(), RETRY.to_owned()];
         }
         Report::UpdateComplete => "Update complete".to_owned(),
     };
     vec![line]
-}
-
-fn update_started(count: usize, template: &Template) -> Vec<String> {
-    let replicas = counted(count, "replica");
-    let mut lines = vec![format!(
-        "Updating {replicas} to version {}",
-        template.version
-    )];
-    if template.options.has_latest_image() && !template.options.pull {
-        lines.push("Each agent uses its stored image. For a new build, use a new tag".to_owned());
-    }
-    lines
 }
 
 fn end(status: &TaskStatus) -> Vec<String> {

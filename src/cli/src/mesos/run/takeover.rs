@@ -78,8 +78,13 @@ impl Listed {
     pub fn implicit_version(&self) -> String {
         match self.label(IMPLICIT_VERSION_LABEL) {
             Some(version) => version.to_owned(),
-            None => version::of_labels(self.labels.iter().map(|one| (&*one.key, &*one.value))),
+            None => self.version(),
         }
+    }
+
+    /// The version that the last process launched.
+    pub fn version(&self) -> String {
+        version::of_labels(self.labels.iter().map(|one| (&*one.key, &*one.value)))
     }
 
     pub fn has_failed_update_to(&self, version: &str) -> bool {

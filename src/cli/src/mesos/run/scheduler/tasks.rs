@@ -84,10 +84,6 @@ impl Scheduler {
     /// Returns whether the status ends a task that asked the registry and never started.
     fn relaunch_from_store(&mut self, status: &TaskStatus) -> bool {
         let id = &status.task_id.value;
-        // The agent repeats a status until it is acknowledged.
-        if self.relaunched.contains(id) {
-            return true;
-        }
         let Some(task) = self.tasks.get(id) else {
             return false;
         };
@@ -96,7 +92,7 @@ impl Scheduler {
             return false;
         }
 
-        // No status says whether the registry was the cause. Any other cause fails the next task too.
+        // No status says whether the registry was the cause. Other causes fail the next task too.
         let never_started = task.phase == Phase::Launching
             && status.state() == TaskState::TaskFailed
             && matches!(
@@ -109,8 +105,9 @@ impl Scheduler {
 
         self.report(Report::Relaunching(task.clone()));
         self.tasks.remove(id);
+        // The agent may repeat this status.
         if self.update == Update::Rolling {
-            self.relaunched.insert(id.clone());
+            self.excused.insert(id.clone());
         }
         let cause = status.message().to_owned();
         self.placement.pulls.plan(ImageSource::Fallback(cause));
@@ -119,6 +116,10 @@ impl Scheduler {
 
     fn task_is_alive(&mut self, status: &TaskStatus, phase: Phase) {
         let id = &status.task_id.value;
+        if status.healthy.is_some() {
+            self.checked_versions.insert(self.version_of(id).to_owned());
+        }
+
         if let (Goal::Replicas(_), Some(agent)) = (self.goal, &status.agent_id) {
             self.tasks
                 .entry(id.clone())
@@ -228,8 +229,8 @@ impl Scheduler {
         }
     }
 
-    /// Called with each reconciliation. A new leader says nothing about a dead agent's tasks for ten
-    /// minutes, so a task is given up if it is silent when a live agent would have returned.
+    /// Called with each reconciliation. A new leader says nothing about a dead agent's tasks for
+    /// ten minutes, so a task is given up if it is silent when a live agent would have returned.
     pub(super) fn set_deadlines_of_silent_tasks(&mut self) {
         let limit = self.agent_timeout.unwrap_or_default().max(AGENT_TIMEOUT) + RESPONSE_TIME;
         for task in self.tasks.values_mut() {

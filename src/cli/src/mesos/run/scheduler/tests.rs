@@ -94,7 +94,7 @@ fn an_agent_that_waits_for_its_timeout_after_a_restart_of_the_master_keeps_its_r
 
 #[test]
 fn a_replica_waits_for_an_agent_that_another_scheduler_holds_but_not_for_ever() {
-    for (seconds, expected) in [(25, [1, 1]), (35, [2, 0])] {
+    for (seconds, expected) in [(20, [1, 1]), (30, [2, 0])] {
         let mut world = World::new(Goal::Replicas(2), 2, 1);
         world.hoarded_agent = Some(1);
         world.run(seconds);

@@ -16,7 +16,6 @@ use std::time::Duration;
 use super::offers::count_by_agent;
 use super::{Effect, Phase, Report, Scheduler, Task};
 use crate::mesos::run::room::Agents;
-use crate::mesos::run::version;
 
 /// How long every new replica must have been healthy before an old one is killed.
 const STABLE_AFTER: Duration = Duration::from_secs(10);
@@ -33,8 +32,7 @@ pub enum Update {
 
 impl Scheduler {
     pub fn is_old(&self, id: &str) -> bool {
-        let version = version::of_task(id).or(self.implicit_version.as_deref());
-        version.is_some_and(|version| version != self.placement.template.version)
+        self.version_of(id) != self.placement.template.version
     }
 
     pub(super) fn will_replace(&self, task: &Task) -> bool {
@@ -65,7 +63,7 @@ impl Scheduler {
 
     /// The task may be unknown, because it can have failed while no process was running.
     pub(super) fn note_failure(&mut self, id: &str) {
-        if self.update == Update::Rolling && !self.is_old(id) {
+        if self.update == Update::Rolling && !self.is_old(id) && !self.excused.contains(id) {
             self.update = Update::Failed;
             self.record_failed_update();
             self.report(Report::UpdateFailed(id.to_owned()));
@@ -105,8 +103,15 @@ impl Scheduler {
         }
 
         let needs_room = self.tasks.len() == wanted;
-        if needs_room && agents.values().any(|room| room.slots(self.options()) > 0) {
-            return;
+        if needs_room
+            && let Some((agent, room)) = agents
+                .iter()
+                .find(|(_, room)| room.slots(self.options()) > 0)
+        {
+            return self.report_wait(
+                agent.clone(),
+                Report::UpdateAwaitsOffer(room.hostname.clone()),
+            );
         }
 
         // An old replica on an inactive agent may well serve, but cannot be counted on.
@@ -155,11 +160,15 @@ impl Scheduler {
             .live()
             .find(|task| !agents.contains_key(&task.agent))
             .cloned();
-        if let Some(task) = found
-            && self.awaited_agent.as_ref() != Some(&task.agent)
-        {
-            self.awaited_agent = Some(task.agent.clone());
-            self.report(Report::UpdateWaits(task));
+        if let Some(task) = found {
+            self.report_wait(task.agent.clone(), Report::UpdateWaits(task));
+        }
+    }
+
+    fn report_wait(&mut self, agent: String, report: Report) {
+        if self.awaited_agent.as_ref() != Some(&agent) {
+            self.awaited_agent = Some(agent);
+            self.report(report);
         }
     }
 
@@ -173,7 +182,8 @@ impl Scheduler {
     pub(super) fn repeat_kills(&mut self, wanted: usize, agents: &Agents) {
         let serving = self.live().filter(|task| self.serves(task, agents)).count();
         let killed = self.tasks.values().filter(|task| task.is_killed);
-        let due = killed.filter(|task| serving + 1 >= wanted || task.healthy != Some(true));
-        self.effects.extend(due.cloned().map(Effect::Kill));
+        let due = killed.filter(|task| serving + 1 >= wanted || !self.passes_check(task));
+        let kills: Vec<_> = due.cloned().map(Effect::Kill).collect();
+        self.effects.extend(kills);
     }
 }

@@ -48,6 +48,7 @@ pub enum Link {
 struct Process {
     agent: usize,
     program: String,
+    has_check: bool,
     launched: Duration,
     first_healthy: Option<Duration>,
     actual: TaskStatus,
@@ -64,7 +65,7 @@ impl Process {
             return;
         }
         self.actual.set_state(state);
-        self.actual.healthy = healthy;
+        self.actual.healthy = healthy.filter(|_| self.has_check);
         self.actual.timestamp = Some(self.actual.timestamp() + 1.0);
         self.unacknowledged.push_back(self.actual.clone());
     }
@@ -323,7 +324,8 @@ impl World {
                 process.change(TaskKilled, None);
             } else if process.actual.state() == TaskStaging {
                 process.change(TaskRunning, None);
-            } else if process.actual.healthy != Some(true)
+            } else if process.has_check
+                && process.actual.healthy != Some(true)
                 && self.below(if self.loses_calls { 16 } else { 2 }) == 0
             {
                 process.change(TaskRunning, Some(true));
@@ -331,7 +333,9 @@ impl World {
             if is_connected {
                 process.last_connected = Some(self.now);
             }
-            if process.actual.healthy == Some(true) {
+            if process.actual.state() == TaskRunning
+                && process.actual.healthy.unwrap_or(!process.has_check)
+            {
                 process.first_healthy.get_or_insert(self.now);
                 process.last_healthy = Some(self.now);
             }

@@ -33,6 +33,9 @@ fn assert_only(world: &World, program: &str, wanted: usize, seed: u64) {
 fn kills_restarts_failovers_and_partitions_end_with_exactly_the_new_replicas() {
     for seed in seeds(36) {
         let (mut world, wanted) = seeded(seed);
+        if seed % 7 < 2 {
+            world.remove_checks();
+        }
         world.update_to("-- v2");
         world.inject(
             &[INTERRUPTIONS, &[Kill, Sickness, Silence, Partition]].concat(),
@@ -109,6 +112,28 @@ fn a_version_that_crashes_late_kills_no_more_after_restarts() {
         world.restart_scheduler();
     }
     assert_eq!((world.count("v1"), world.count("v2")), (2, 1));
+}
+
+#[test]
+fn adding_a_health_check_does_not_make_the_old_replicas_expendable() {
+    let mut world = started(Goal::Replicas(2), 2);
+    world.capacity.fill(1);
+    world.remove_checks();
+    world.set_link(1, Link::Disconnected);
+    world.update_to("-- v2");
+    world.run(60);
+    assert_eq!((world.kills, world.scheduler.healthy_count()), (0, 2));
+}
+
+#[test]
+fn the_crash_of_an_earlier_replica_does_not_end_a_rollback() {
+    let mut world = started(THREE, 3);
+    world.update_to("-- v2");
+    world.run(25);
+    world.crash_one("v1");
+    world.update_to("-- v1");
+    world.run(90);
+    assert_eq!((world.count("v1"), world.count("v2")), (3, 0));
 }
 
 #[test]

@@ -100,6 +100,7 @@ impl World {
             self.launches += 1;
             let mut process = Process {
                 program: task.command.unwrap().value.unwrap(),
+                has_check: true,
                 launched: self.now,
                 first_healthy: None,
                 agent,
@@ -159,7 +160,8 @@ impl World {
             return wanted;
         }
 
-        let is_down = self.scheduler.tasks[id].healthy != Some(true);
+        let is_down =
+            self.processes[id].has_check && self.scheduler.tasks[id].healthy != Some(true);
         if is_down { 0 } else { wanted - 1 }
     }
 

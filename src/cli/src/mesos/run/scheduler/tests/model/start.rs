@@ -20,10 +20,14 @@ impl World {
         self.failed_version
             .take_if(|version| *version != self.template.version);
         self.has_acknowledged_failure = false;
-        self.restart_scheduler();
+        self.start_scheduler(self.processes.keys().cloned().collect());
     }
 
     pub fn restart_scheduler(&mut self) {
+        self.start_scheduler(BTreeSet::new());
+    }
+
+    fn start_scheduler(&mut self, earlier: BTreeSet<String>) {
         self.disconnect();
         self.is_suppressed = true;
 
@@ -33,12 +37,14 @@ impl World {
                 Link::Connected | Link::Disconnected
             ) && !process.known_to_master.state().is_terminal()
         });
+        let checked = listed.clone().filter(|(_, process)| process.has_check);
         let tasks = listed.map(|(id, process)| Task {
             size: Some([0.1, TASK_MEMORY, 0.0]),
             ..Task::new(id, &process.agent.to_string())
         });
         let start = Start {
-            is_takeover: true,
+            checked: checked.map(|(id, _)| id.clone()).collect(),
+            earlier,
             tasks: tasks.collect(),
             implicit_version: Some(template(self.goal, FIRST_OPTIONS).version),
             update: match (&self.failed_version, self.template.options.update) {
@@ -61,6 +67,23 @@ impl World {
             process.known_to_master = process.actual.clone();
             self.processes.insert(id, process);
         }
+    }
+
+    /// As if the tasks had been launched without a health check.
+    pub fn remove_checks(&mut self) {
+        for process in self.processes.values_mut() {
+            process.has_check = false;
+            process.actual.healthy = None;
+            process.known_to_master.healthy = None;
+        }
+    }
+
+    pub fn crash_one(&mut self, program: &str) {
+        let found = self
+            .processes
+            .values_mut()
+            .find(|process| process.program == program);
+        found.unwrap().change(TaskFailed, None);
     }
 
     /// The number of live tasks with this program.
