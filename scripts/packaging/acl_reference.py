@@ -42,7 +42,8 @@ The Values column shows what the object's `values` can contain:
 * Endpoints: {endpoints}.
 * None: use only `ANY` or `NONE`.
 
-`teardown_frameworks` also covers [killing single tasks](../reference/tasks.md#kill-a-task), with or without `--force`. For a session in a Docker container,
+`teardown_frameworks` also covers [killing single tasks](../reference/tasks.md#kill-a-task), with or without `--force`.
+For a session in a Docker container,
 `launch_nested_container_sessions_as_user` is checked for [the user that the command really runs as](../reference/tasks.md#run-a-command-in-a-task).
 
 `scripts/packaging/acl_reference.py` generates this page.
