@@ -31,7 +31,7 @@ def counts(**wanted):
 
 def declare(scheduler, **wanted):
     info = scheduler.framework | {"labels": counts(**wanted)}
-    scheduler.call("UPDATE_FRAMEWORK", update_framework={"framework_info": info})
+    scheduler.call("UPDATE_FRAMEWORK", expect=200, update_framework={"framework_info": info})
 
 
 def named(master, finding, field="service"):

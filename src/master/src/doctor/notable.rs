@@ -9,7 +9,7 @@ use outcomes::service::fingerprint;
 use outcomes::{Condition, WINDOW_SECONDS};
 use proto::mesos::TaskState;
 
-use super::observation::{all_frameworks, observe_task, read_definition, read_statuses};
+use super::observation::{all_frameworks, last_health, observe_task, read_definition};
 use super::scene::Scene;
 
 /// Completed, unreachable and live ones, in that order.
@@ -60,7 +60,7 @@ impl Census {
             self.services.push(service);
 
             if task.state == TaskState::TaskRunning {
-                read_statuses(&mut read, statuses, false);
+                read.healthy = last_health(statuses);
             }
             if read.condition() != Condition::Healthy {
                 self.eventful.insert(service);

@@ -55,11 +55,14 @@ pub(super) fn read_definition(task: &Task) -> (outcomes::Task<'_>, Fields<'_>) {
     (observed, statuses)
 }
 
-pub(super) fn read_statuses<'a>(
-    observed: &mut outcomes::Task<'a>,
-    statuses: Fields<'a>,
-    shows_messages: bool,
-) {
+/// All that the condition of a running task needs from its statuses.
+pub(super) fn last_health(statuses: Fields<'_>) -> Option<bool> {
+    let mut last = statuses.messages(task::STATUSES).last()?;
+    Some(last.integer(status::HEALTHY)? != 0)
+}
+
+pub(super) fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
+    let (mut observed, statuses) = read_definition(task);
     for mut fields in statuses.messages(task::STATUSES) {
         let state = fields.integer(status::STATE);
         observed.has_run |= state == Some(TaskState::TaskRunning as i32);
@@ -81,11 +84,6 @@ pub(super) fn read_statuses<'a>(
             .filter(|_| is_current)
             .and_then(|reason| reason.try_into().ok());
     }
-}
-
-pub(super) fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
-    let (mut observed, statuses) = read_definition(task);
-    read_statuses(&mut observed, statuses, shows_messages);
 
     if let Some(since) = task
         .unhealthy_since

@@ -24,13 +24,14 @@ export function taskStates() {
   }
 }
 
-// `numbers` by state; `to` makes the link of one of them.
-export function stateBar(numbers, to) {
+// `numbers` by state; `to` makes the link of one of them. `missing` tasks leave a part empty.
+export function stateBar(numbers, to, missing = 0) {
   const present = STATES.filter((state) => numbers.get(state))
   const text = (state) => `${numbers.get(state)} ${words(state)}`
   return h('div', { class: 'states' },
     h('div', { class: 'bar', role: 'img', 'aria-label': present.map(text).join(', ') },
-      present.map((state) => h('span', { class: `fill ${state}`, style: `flex-grow: ${numbers.get(state)}`, title: text(state) }))),
+      present.map((state) => h('span', { class: `fill ${state}`, style: `flex-grow: ${numbers.get(state)}`, title: text(state) })),
+      missing > 0 && h('span', { class: 'missing', style: `flex-grow: ${missing}` })),
     h('ul', {}, present.map((state) => h('li', {}, h('span', { class: `fill ${state}` }), to(text(state), state)))))
 }
 

@@ -105,7 +105,7 @@ function columns(choice) {
     frameworkColumn((g) => g.framework),
     { name: 'Active', kind: 'number', value: (g) => g.active, show: activeText },
     { name: 'States', kind: 'bars', value: urgency, also: (g) => [...g.states.keys()].join(' '),
-      show: (g) => [g.size > 0 && stateBar(g.states, (text, state) => to(g, text, state)),
+      show: (g) => [stateBar(g.states, (text, state) => to(g, text, state), g.missing),
         shortageNote(g), schedulerNote(g)] },
     findingColumn(ofFinding, findingKeys, to),
     { name: 'Changed', value: (g) => g.changed, show: (g) => when(g.changed) },
