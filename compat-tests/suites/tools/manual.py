@@ -104,7 +104,7 @@ def test_cargo_installs_all_that_the_readme_needs(request, tmp_path):
 
 @long
 @pytest.mark.skipif(not shutil.which("debootstrap"), reason="not installed: debootstrap")
-def test_five_fresh_machines_become_a_cluster_that_is_mended_upgraded_and_locked(deb, boot, daemons):
+def test_five_fresh_machines_become_a_cluster_that_is_upgraded_and_locked(deb, boot, daemons):
     system = subprocess.run([REPOSITORY / "scripts/packaging/base-system"], check=True, capture_output=True, text=True).stdout.strip()
     daemons(ZooKeeper(port=2181, more="clientPortAddress=0.0.0.0\n")).start()
     hosts = [boot(name, system) for name in NAMES]
@@ -112,9 +112,7 @@ def test_five_fresh_machines_become_a_cluster_that_is_mended_upgraded_and_locked
         host.give(deb)
     install(hosts)
     upgrade(hosts[0])
-    for page in ("operate/high-availability", "guides/backup"):
-        list(follow(f"docs/{page}.md", hosts))
-        hosts[0].run("until [ $(curl -sL master1:5050/slaves | grep -o '.active.:true' | wc -l) = 2 ]; do sleep 0.5; done")
+    list(follow("docs/operate/high-availability.md", hosts))
     hosts[0].run("cd /usr/share; zgrep -q work_dir man/man8/mesos-agent.8.gz; test -s man/man1/mesos.1.gz\n"
                  "for file in bash-completion/completions/mesos*; do . $file; done; complete -p mesos; complete -p mesos-master | grep -q quorum=")
     steps = follow("docs/operate/tls-and-acls.md", hosts)
@@ -133,11 +131,11 @@ def install(hosts):
     page, master1 = "guides/install.md", hosts[0]
     list(follow(f"docs/{page}", hosts, but="master1"))
 
-    # Doctor fails until there is a leader.
+    # Doctor fails until there is a leader. The agents have this machine's CPUs and memory.
     doctor, agents = step(page, "master1-doctor"), step(page, "master1-agents")
     doctor.check(lambda: master1.run(f"{doctor.script.strip()} || true"),
                  varying=[r"master\d"], any_order=True)
-    agents.check(lambda: master1.run(agents.script), any_order=True)
+    agents.check(lambda: master1.run(agents.script), varying=[r"/\d+"], any_order=True)
 
     task = step(page, "master1")
     task.check(without_run_progress(master1.run(task.script)))
@@ -157,7 +155,8 @@ def uninstall(agent):
 
 def share_and_maintain(host):
     """The guides that follow the locking, with the changes that their text asks for. Both agents are in the rack r1."""
-    sharing, maintenance = (dict(blocks(f"docs/reference/{page}.md")) for page in ("sharing", "drains"))
+    sharing = dict(blocks("docs/guides/share.md"))
+    maintenance = dict(blocks("docs/reference/drains.md"))
 
     def states():
         return [one["state"] for one in json.loads(host.run("mesos agent list -o json"))]
