@@ -6,10 +6,13 @@ import time
 
 import pytest
 
+from harness import messages
+from harness.batch import Batch
 from harness.cluster import Cluster
 from harness.long import long
 from harness.procedures import printed
 from harness.shown_output import step
+from harness.tasks import command_task
 from harness.waiting import eventually, takes
 from suites.tools.support.run_site import site  # noqa: F401
 
@@ -120,6 +123,45 @@ def test_without_a_way_to_kill_the_whole_agent_is_drained_or_kept(site, release,
     output = site.drain(f"node2 {BRIEF}", status=6)
     assert reason in output and "last healthy replica" in output
     assert site.healthy("web") == before
+
+
+@long
+@pytest.mark.open_cluster("the volume has no principal")
+def test_a_pod_and_a_task_with_a_volume_are_not_moved(site):
+    site.start(agents=0)
+    resources = "cpus:4;mem:1024;disk:100;disk(dev):100"
+    site.add_agent(resources=resources)
+    batch = Batch(site.master.address, "shop")
+    labels = {"labels": [{"key": "mesos.service.replicas", "value": "2"}]}
+    volume = messages.scalar(
+        "disk", 1.0, reservations=[{"type": "STATIC", "role": "dev"}],
+        allocation_info={"role": "dev"},
+        disk={"persistence": {"id": "data"}, "volume": {"mode": "RW", "container_path": "data"}},
+    )
+    executor = {
+        "type": "DEFAULT",
+        "executor_id": {"value": "pod"},
+        "framework_id": {"value": batch.scheduler.framework_id},
+        "resources": messages.resources(0.1, 32, 1, role="dev"),
+    }
+
+    def operations(offer):
+        database = command_task("db", offer, "sleep 600", labels=labels)
+        database["resources"].append(volume)
+        group = {"tasks": [command_task("pod", offer, "sleep 600", labels=labels)]}
+        return [
+            {"type": "CREATE", "create": {"volumes": [volume]}},
+            {"type": "LAUNCH", "launch": {"task_infos": [database]}},
+            {"type": "LAUNCH_GROUP", "launch_group": {"executor": executor, "task_group": group}},
+        ]
+
+    batch.accept(operations)
+    batch.wait(["db", "pod"], ["TASK_RUNNING"])
+    site.add_agent(resources=resources)
+
+    output = site.drain(f"node1 {BRIEF}", status=6)
+    assert "has a persistent volume" in output and "is in a task group" in output
+    assert [task["state"] for task in site.tasks()] == ["TASK_RUNNING"] * 2
 
 
 @long
