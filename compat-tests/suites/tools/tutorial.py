@@ -37,7 +37,9 @@ class Reader:
         script = step.script
         assert step.label == label
         start = len(self.output.read_text())
-        print(f"{script}echo END OF {label}", file=self.shell.stdin, flush=True)
+        # Otherwise `mesos run` would take the shell's own input for piped data, and warn.
+        typed = f"{{\n{script}}} </dev/null\necho END OF {label}"
+        print(typed, file=self.shell.stdin, flush=True)
 
         def printed():
             assert self.shell.poll() is None, f"a command failed in:\n{script}"
