@@ -52,7 +52,7 @@ pub fn end(status: &TaskStatus) -> String {
     }
     if text.contains("'401' when trying to") || text.contains("'403' when trying to") {
         text += "; check the image's name. For a private image, run 'docker login' on each agent, \
-            and start the agent with --docker_config=file:///root/.docker/config.json";
+            and start the agent with --docker_config=file://$HOME/.docker/config.json";
     }
     if text.contains("Failed to fetch") {
         text += "; the agent must be able to read each --uri";
