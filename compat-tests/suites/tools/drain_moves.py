@@ -35,11 +35,10 @@ def test_a_job_finishes_and_then_all_replicas_leave_one_at_a_time(site):
 
     assert "would be killed before it finishes" in site.mesos("agent drain node1 --plan")
     assert "warnings" not in site.mesos.json("agent drain node1 --plan --wait-healthy")
-    site.drain("node1 --wait-healthy=3s", status=6)
-    assert site.healthy("web") == before
 
     with site.mesos.running(f"agent drain node1 --yes {PATIENT}") as (process, sees):
         sees("Waiting for job backup")
+        assert site.healthy("web") == before
         site.finish_job()
         assert (job.wait(120), process.wait(300)) == (0, 0), sees("")
     assert list(site.healthy("web").values()) == ["node2"] * 2
@@ -55,6 +54,37 @@ def test_a_duration_without_its_equals_sign_gets_a_hint(site):
         ("undrain node1", "--wait", 2),
     ]:
         assert f"write {option}=5m" in site.mesos(f"agent {words} {option} 5m", status=status)
+
+
+@long
+def test_a_job_outlasts_the_time_limit(site):
+    site.start()
+    job = site.start_job()
+
+    error = site.drain(f"node1 {BRIEF}", status=6).splitlines()[-1]
+    assert "after waiting 8s: job backup" in error and "has not finished" in error
+    site.finish_job()
+    assert job.wait(120) == 0
+
+
+@long
+def test_the_old_replicas_of_a_failed_update_stay_until_it_is_rolled_back(site):
+    site.start()
+    scheduler, _ = site.serve("web", 2)
+    before = site.settle("web", 2)
+    site.add_agent()
+    scheduler.terminate()
+    scheduler.wait(60)
+    scheduler, sees = site.serve("web", 2, "--update", ("false",))
+    sees("Update failed")
+
+    assert "update is not complete" in site.drain(f"node1 {BRIEF}", status=6)
+    assert site.healthy("web") == before
+
+    scheduler.terminate()
+    scheduler.wait(60)
+    site.serve("web", 2, "--update")
+    assert site.drain(f"node1 {PATIENT}").count("Moving") == 2
 
 
 @long
@@ -200,7 +230,7 @@ def test_the_guide_patches_a_machine(site):
     site.settle("web", 2)
     site.add_agent(attributes="rack:r2")
 
-    for label in "services", "plan", "drain", "check", "undrain", "verify", "rack", "undo":
+    for label in "services plan drain check undrain verify rack rack-back undo".split():
         block = step("guides/patch-machines.md", label)
         output = printed(site.mesos, block.script)
         block.check(output, varying=[r"web\.[0-9a-f-]+"], optional=["^Waiting"])

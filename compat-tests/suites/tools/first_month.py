@@ -49,10 +49,9 @@ def request(replicas):
 def send_requests(cluster, stop):
     responses = []
     while True:
-        healthy = list(filter(is_healthy, cluster.tasks()))
-        for name in [*SERVICES] * 4:
-            responses.append((name, request([task for task in healthy if task["name"] == name])))
-            if stop.wait(0.03):
+        for name in SERVICES:
+            responses.append((name, request(list(filter(is_healthy, cluster.tasks(name))))))
+            if stop.wait(0.15):
                 return responses
 
 

@@ -76,6 +76,8 @@ pub struct Reading<'a> {
     pub draining: AgentIds,
     /// The agents that somebody else has deactivated during this run, as another rolling drain does before it acts.
     pub claimed: AgentIds,
+    /// The frameworks that would replace a replica with another version, which may not work.
+    pub updating: BTreeSet<String>,
 }
 
 /// One run of a rolling drain. Its methods return the obstacles to the next step, as lines for the operator.

@@ -32,11 +32,12 @@ mod streams;
 mod takeover;
 mod template;
 mod uris;
-mod version;
+pub mod version;
 
 use std::time::{Duration, Instant};
 
 pub use self::arguments::{Arguments, EPILOGUE};
+pub use self::takeover::IMPLICIT_VERSION_LABEL;
 use self::template::Template;
 use super::cluster::{Cluster, follow_leader};
 use super::options::Options;

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use proto::mesos::task_status::Reason;
 
 use super::groups::Group;
-use super::{Guard, MEMORY_SECONDS, Scene};
+use super::{AgentIds, Guard, MEMORY_SECONDS, Scene};
 use crate::{Condition, Observation, Task};
 
 /// By agent ID. What stopped before that time was not stopped by the agent's present drain.
@@ -37,7 +37,10 @@ impl Guard {
         let mut obstacles = Vec::new();
         for (key, group) in &scene.groups {
             if let Some(wanted) = group.wanted {
-                if self.stable(scene, group).len() >= wanted {
+                // A replica that is unhealthy on a selected agent is no missing replacement.
+                let mut unhealthy = group.live_on(&self.settings.selected);
+                unhealthy.retain(|task| !scene.index.is_healthy(task) && !scene.is_leaving(task));
+                if self.stable(scene, group).len() + unhealthy.len() >= wanted {
                     continue;
                 }
                 if group
@@ -78,6 +81,16 @@ impl Guard {
             }
         }
         obstacles
+    }
+
+    /// Whether an earlier run may have moved replicas away from these agents.
+    pub(super) fn resumes_moves(&self, scene: &Scene<'_>, agents: &AgentIds) -> bool {
+        let launches = latest_launches(&scene.reading.now);
+        let declared = scene.groups.values().filter(|group| group.wanted.is_some());
+        declared
+            .flat_map(|group| &group.tasks)
+            .filter(|task| agents.contains(&*task.agent_id) && !scene.is_leaving(task))
+            .any(|task| self.may_have_moved(task, &launches))
     }
 
     /// Whether an earlier run may have killed it. No status tells such a kill from a scheduler's.

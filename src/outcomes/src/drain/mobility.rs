@@ -21,16 +21,7 @@ pub(super) enum Hindrance {
     Unhealthy,
     Reactivated,
     OtherDrain,
-}
-
-impl Hindrance {
-    /// Whether waiting may remove it.
-    pub(super) fn is_temporary(self) -> bool {
-        matches!(
-            self,
-            Self::NoRoom | Self::Unhealthy | Self::Reactivated | Self::OtherDrain
-        )
-    }
+    Updating,
 }
 
 impl fmt::Display for Hindrance {
@@ -43,6 +34,7 @@ impl fmt::Display for Hindrance {
             Self::HiddenExecutor => "you may not view its executors (ACL view_executors)",
             Self::NoRoom => "the other active agents have no room for its replicas",
             Self::Unhealthy => "a replica that must move is not healthy",
+            Self::Updating => "its update is not complete. If it has failed, roll it back",
             Self::Reactivated => "somebody else has reactivated the agent",
             Self::OtherDrain => "somebody else has just deactivated another of its agents",
         })
@@ -84,20 +76,38 @@ fn shares_executor(state: &GetState, task: &v1::Task) -> bool {
 
 pub(super) fn demand<'a>(state: &'a GetState, task: &'a v1::Task) -> Result<Demand<'a>, Hindrance> {
     let mut resources = Vec::from_iter(&task.resources);
+    let executor = executor_of(state, task);
+    resources.extend(
+        executor
+            .into_iter()
+            .flat_map(|executor| &executor.resources),
+    );
+    if resources.iter().copied().any(is_volume) {
+        return Err(Hindrance::Volume);
+    }
+
     if task.executor_id.is_some() {
-        let executor = executor_of(state, task).ok_or(Hindrance::HiddenExecutor)?;
+        let executor = executor.ok_or(Hindrance::HiddenExecutor)?;
 
         // The master does not know which tasks of a custom executor form a group.
         if executor.r#type() == executor_info::Type::Default || shares_executor(state, task) {
             return Err(Hindrance::Grouped);
         }
-        resources.extend(&executor.resources);
-    }
-
-    if resources.iter().copied().any(is_volume) {
-        return Err(Hindrance::Volume);
     }
     Ok(Demand { task, resources })
+}
+
+/// What the replacement of a task that is drained needs. `None` if it cannot run elsewhere.
+pub(super) fn demand_after_drain<'a>(state: &'a GetState, task: &Task<'_>) -> Option<Demand<'a>> {
+    let task = details(state, task)?;
+    match demand(state, task) {
+        Ok(demand) => Some(demand),
+        Err(Hindrance::Volume) => None,
+        Err(_) => Some(Demand {
+            task,
+            resources: Vec::from_iter(&task.resources),
+        }),
+    }
 }
 
 /// A kill's grace period overrides the task's own, but a drain's limit must only shorten it.

@@ -57,6 +57,8 @@ struct Plan {
     /// The services that lack their declared count.
     shortages: Vec<String>,
     hindered: Vec<(String, Hindrance)>,
+    /// The services that do not move, and for which the moves leave no room.
+    crowded_out: Vec<String>,
 }
 
 enum Verdict {
@@ -69,7 +71,7 @@ impl Guard {
     pub fn may_move(&mut self, reading: &Reading<'_>, agents: &AgentIds) -> bool {
         let scene = self.observe(reading);
         let declared = scene.groups.values().filter(|group| group.wanted.is_some());
-        let mut replicas = declared.flat_map(Group::live);
+        let mut replicas = declared.flat_map(|group| &group.tasks);
         self.settings.can_kill && replicas.any(|task| agents.contains(&*task.agent_id))
     }
 
@@ -95,9 +97,21 @@ impl Guard {
         let mut obstacles = self.dangers(&scene, agents, &movable);
         let needs_moves = self.moves.were_necessary
             || obstacles != self.dangers(&scene, agents, &BTreeSet::new());
+
+        // Moves must not clear the way for a drain that kills replicas with nowhere to go.
+        let needs_room = needs_moves || self.resumes_moves(&scene, agents);
+        if needs_room {
+            let services = plan.crowded_out.iter();
+            obstacles.extend(services.map(|service| format!("{service}: {}", Hindrance::NoRoom)));
+        }
+
         for (service, hindrance) in plan.hindered {
-            // Moves must not clear the way for a drain that kills replicas with nowhere to go.
-            if needs_moves && hindrance.is_temporary() {
+            let is_obstacle = match hindrance {
+                Hindrance::Reactivated | Hindrance::OtherDrain | Hindrance::Updating => true,
+                Hindrance::Unhealthy => needs_moves,
+                _ => false,
+            };
+            if is_obstacle {
                 obstacles.push(format!("{service}: {hindrance}"));
             } else {
                 self.note(format!(
@@ -162,6 +176,19 @@ impl Guard {
                 Err(hindrance) => plan.hindered.push((key.describe(&scene.index), hindrance)),
             }
         }
+
+        let movable: BTreeSet<_> = plan.moves.iter().map(Move::key).collect();
+        for (key, group) in scene.groups.iter().filter(|(_, group)| group.is_listed) {
+            let demands: Vec<_> = group
+                .live_on(agents)
+                .into_iter()
+                .filter(|task| !scene.is_leaving(task) && !movable.contains(&task_key(task)))
+                .filter_map(|task| mobility::demand_after_drain(state, task))
+                .collect();
+            if !room.take(&demands) {
+                plan.crowded_out.push(key.describe(&scene.index));
+            }
+        }
         plan
     }
 
@@ -175,6 +202,9 @@ impl Guard {
         room: &mut Room<'_>,
     ) -> Result<Verdict, Hindrance> {
         let index = &scene.index;
+        if scene.reading.updating.contains(&*replicas[0].framework_id) {
+            return Err(Hindrance::Updating);
+        }
         if !self.settings.can_kill {
             return Err(Hindrance::Unsupported);
         }
@@ -199,9 +229,6 @@ impl Guard {
         if Some(self.stable(scene, group).len() + unhealthy) < group.wanted {
             return Ok(Verdict::Short);
         }
-        if unhealthy > 0 {
-            return Err(Hindrance::Unhealthy);
-        }
 
         let mut agents = replicas
             .iter()
@@ -212,7 +239,10 @@ impl Guard {
         if !group.live_on(&scene.reading.claimed).is_empty() {
             return Err(Hindrance::OtherDrain);
         }
-        if !demands.iter().all(|demand| room.take(demand)) {
+        if unhealthy > 0 {
+            return Err(Hindrance::Unhealthy);
+        }
+        if !room.take(&demands) {
             return Err(Hindrance::NoRoom);
         }
 

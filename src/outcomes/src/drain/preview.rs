@@ -33,12 +33,13 @@ pub fn movable_services(
 
     let mut services = BTreeSet::new();
     for (key, group) in groups::of(&index, &settings.ignored) {
-        let mut demands = group
+        let demands: Result<Vec<_>, _> = group
             .live_on(&settings.selected)
             .into_iter()
             .filter_map(|task| mobility::details(state, task))
-            .map(|task| mobility::demand(state, task));
-        if group.wanted.is_some() && demands.all(|one| one.is_ok_and(|one| room.take(&one))) {
+            .map(|task| mobility::demand(state, task))
+            .collect();
+        if group.wanted.is_some() && demands.is_ok_and(|all| room.take(&all)) {
             services.insert(key.describe(&index));
         }
     }

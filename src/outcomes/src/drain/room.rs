@@ -235,19 +235,28 @@ impl<'a> Room<'a> {
         Self { state, hosts }
     }
 
-    /// Sets resources aside for a replacement, if an agent has them.
-    pub(super) fn take(&mut self, demand: &Demand<'_>) -> bool {
-        let is_offered_gpu_agents = self.is_offered_gpu_agents(demand.task);
-        for host in &mut self.hosts {
-            if demand.accepts(host.info)
-                && (is_offered_gpu_agents || !host.has_gpus())
-                && let Some(after) = host.after(demand)
-            {
-                *host = after;
-                return true;
-            }
+    /// Sets resources aside for all these replacements, or for none.
+    pub(super) fn take(&mut self, demands: &[Demand<'_>]) -> bool {
+        let mut changed = BTreeMap::new();
+        for demand in demands {
+            let is_offered_gpu_agents = self.is_offered_gpu_agents(demand.task);
+            let placed = self
+                .hosts
+                .iter()
+                .enumerate()
+                .filter(|(_, host)| demand.accepts(host.info))
+                .filter(|(_, host)| is_offered_gpu_agents || !host.has_gpus())
+                .find_map(|(at, host)| Some((at, changed.get(&at).unwrap_or(host).after(demand)?)));
+            let Some((at, host)) = placed else {
+                return false;
+            };
+            changed.insert(at, host);
         }
-        false
+
+        for (at, host) in changed {
+            self.hosts[at] = host;
+        }
+        true
     }
 
     /// By default, masters keep agents with GPUs from frameworks that lack the capability.

@@ -150,6 +150,46 @@ fn without_room_for_all_no_move_clears_the_way_for_the_drain() {
     site.replace("web@z");
     site.hardware.set_cpus(1.0);
     site.refuses("a", "no room");
+    site.run_again(&[]);
+    site.refuses("a", "no room");
+}
+
+#[test]
+fn necessary_moves_must_leave_room_for_undeclared_services() {
+    let mut site = Site::checked("web@a web@a app@a");
+    site.want("web", 2);
+    site.hardware.set_cpus(2.0);
+    site.refuses("a", "service app");
+
+    site.hardware.set_cpus(3.0);
+    site.moves(0);
+}
+
+#[test]
+fn a_service_that_does_not_fit_takes_no_room_from_another() {
+    let mut site = Site::declared("api@a api@a api@a api@y web@a web@a web@y");
+    site.hardware.set_cpus(2.0);
+    site.moves(4);
+    site.replace("web@z");
+    site.moves(5);
+}
+
+#[test]
+fn an_update_a_reactivation_or_another_drain_stops_all_kills() {
+    let mut site = Site::declared("web@a web@a web@y web@z");
+    site.reading.claimed = ids("y");
+    site.refuses("a", "just deactivated");
+
+    site.reading.now.agents.push(outcomes::Agent {
+        id: "a".into(),
+        connected: true,
+        active: true,
+        ..Default::default()
+    });
+    site.refuses("a", "reactivated");
+
+    site.reading.updating.insert("shop".to_owned());
+    site.refuses("a", "update is not complete");
 }
 
 #[test]
@@ -160,7 +200,9 @@ fn a_service_that_cannot_move_is_drained_like_any_other() {
     full.has_said("no room");
     assert!(!full.is_restored_after(60.0));
 
-    let mut faulty = Site::declared("web@a web@z");
+    let mut faulty = Site::declared("web@a web@z web@a");
+    faulty.update(2, TaskKilled);
+    faulty.want("web", 2);
     faulty.task(0).healthy = Some(false);
     faulty.drain("a");
     faulty.has_said("not healthy");
