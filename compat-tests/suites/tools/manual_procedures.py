@@ -18,6 +18,7 @@ from harness.hosts import ADDRESSES, NAMES, Host
 from harness.long import long
 from harness.ports import free_port
 from harness.procedures import agent, blocks, follow, master  # noqa: F401
+from harness.shown_output import steps
 from harness.waiting import eventually
 from harness.zookeeper import missing
 
@@ -115,7 +116,7 @@ ZOOKEEPER_UNIT = "ExecStart=/usr/sbin/runuser -u zookeeper -- /usr/share/zookeep
 @long
 @pytest.mark.skipif(bool(why_not() or missing()), reason=str(why_not() or missing()))
 def test_three_machines_become_a_zookeeper_ensemble():
-    configure, check = blocks("guides/zookeeper.md", "sh all")
+    configure, check = steps("guides/zookeeper.md")
     names = "".join(f"{ADDRESSES[name]} zk{name[-1]} {name}\n" for name in NAMES[:3])
     with own_network(), contextlib.ExitStack() as stack:
         hosts = []
@@ -123,6 +124,8 @@ def test_three_machines_become_a_zookeeper_ensemble():
             hosts.append(host := Host(name))
             stack.callback(host.remove)
             host.run(f"echo '127.0.0.1 localhost\n{names}' >/etc/hosts; echo '{ZOOKEEPER_UNIT}' >/lib/systemd/system/zookeeper.service")
-            host.run(configure)
-        modes = [re.findall(r"Mode: (\w+)", host.run(check, 300)) for host in hosts]
+            host.run(configure.script)
+        outputs = [host.run(check.script, 300) for host in hosts]
+        check.check(next(text for text in outputs if "follower" in text))
+        modes = [re.findall(r"Mode: (\w+)", text) for text in outputs]
         assert sorted(modes) == [["follower"], ["follower"], ["leader"]]
