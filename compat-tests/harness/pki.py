@@ -26,7 +26,7 @@ def issue(path: pathlib.Path, name: str, extensions: str, ca: pathlib.Path | Non
     settings = path.with_name(f"{path.name}.extensions")
     settings.write_text(extensions + KEY_IDENTIFIERS)
     signer = ["-CA", str(ca), "-CAkey", f"{ca}.key"] if ca else ["-signkey", key]
-    command = f"x509 -req -days 30 -set_serial {secrets.randbits(63)} -extfile"
+    command = f"x509 -req -days 365 -set_serial {secrets.randbits(63)} -extfile"
     path.write_text(openssl(command, str(settings), *signer, stdin=request))
 
 
