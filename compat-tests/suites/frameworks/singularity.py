@@ -129,7 +129,7 @@ def test_workers_outlive_the_master_and_singularity_and_a_killed_one_is_replaced
 
 
 @pytest.mark.needs("mesos")
-def test_a_drain_keeps_the_last_workers_and_awaits_replacements(
+def test_a_drain_keeps_the_last_workers_until_they_are_moved(
     singularity, target, daemons, tmp_path
 ):
     master = singularity.world.master
@@ -138,17 +138,29 @@ def test_a_drain_keeps_the_last_workers_and_awaits_replacements(
     singularity.api("POST", "/requests", id="worker", requestType="WORKER", instances=2)
     singularity.deploy("worker", "one", "exec sleep 3600")
     old = singularity.running(2)
-    OwnCluster(daemons, target, master=master, hostname="spare")
+    OwnCluster(daemons, target, master=master, hostname="127.0.0.1")
 
     error = mesos(f"agent drain {first['id']} --yes --wait-healthy=5s --min-healthy=0s", status=6)
     assert "last running replica" in error and "has no Mesos health check" in error
     assert singularity.running(2) == old
 
-    singularity.api("PUT", "/requests/request/worker/scale", instances=3)
-    singularity.running(3)
-    with mesos.running(f"agent drain {first['id']} --yes --wait-healthy") as (process, sees):
-        assert process.wait(600) == 0, sees("")
-    assert len(jvm.ids(jvm.tasks(master, NAME)) - old) == 3
+    for task in old:
+        singularity.api("DELETE", f"/tasks/task/{task}", override=True)
+        moved = singularity.running(2, without={task})
+    mesos(f"agent drain {first['id']} --yes --wait-healthy")
+    assert singularity.running(2) == moved
+
+
+@pytest.mark.needs("mesos")
+def test_singularity_aborts_when_a_drain_kills_its_task(singularity, tmp_path):
+    singularity.api("POST", "/requests", id="worker", requestType="WORKER", instances=1)
+    singularity.deploy("worker", "one", "exec sleep 3600")
+    singularity.running(1)
+
+    mesos = Mesos(tmp_path, singularity.world.master.address)
+    mesos("agent drain --yes", mesos.json("agent list")[0]["id"])
+    singularity.process.wait(jvm.PATIENCE)
+    assert 'from String "REASON_AGENT_DRAINING"' in (singularity.directory / "stdout").read_text()
 
 
 @pytest.mark.ours_only("Apache Mesos has no --offer_policy")
