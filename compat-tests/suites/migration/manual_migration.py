@@ -117,9 +117,11 @@ def roll_back(workstation, agent):
     agent.run("echo json >/etc/mesos-slave/log_format")
     preflight.check(agent.run(f"! {preflight.script}"))
     agent.run(f"rm /etc/mesos-slave/log_format\n{preflight.script}")
+    agent.compare(ROLL_BACK, "agents-volumes")
 
     workstation.enter(ROLL_BACK, "workstation-snapshot")
     agent.enter(ROLL_BACK, "back")
+    assert "dpkg-dist" not in agent.run("ls /etc/mesos-slave")
     workstation.compare(ROLL_BACK, "workstation-verify")
     workstation.compare(ROLL_BACK, "workstation-status")
 
