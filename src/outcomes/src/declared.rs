@@ -11,6 +11,8 @@
 
 use std::collections::BTreeMap;
 
+use proto::mesos::FrameworkInfo;
+
 use crate::{Condition, Framework, Task, service};
 
 /// The key of the task label that declares a job, with the value `true`.
@@ -62,6 +64,12 @@ pub fn framework_replicas<'a>(
         }
     }
     counts
+}
+
+/// [`framework_replicas`] for the labels in this message.
+pub fn replicas_in(info: &FrameworkInfo) -> BTreeMap<String, usize> {
+    let labels = info.labels.iter().flat_map(|list| &list.labels);
+    framework_replicas(labels.filter_map(|label| Some((&*label.key, label.value.as_deref()?))))
 }
 
 /// How many replicas a service wants, if that is declared. `tasks` are its live and ended tasks.

@@ -27,6 +27,8 @@ const SERVICE_STREAK: usize = 5;
 #[derive(Default)]
 struct Recent<'a> {
     tasks: Vec<&'a Task<'a>>,
+    /// Also the older tasks, so that a recovery is not undone when failures leave the window.
+    history: Vec<&'a Task<'a>>,
     is_declared: bool,
 }
 
@@ -38,7 +40,7 @@ impl Recent<'_> {
     /// Removes the crashes from which the service has recovered.
     fn forget_old_crashes(&mut self, now: f64, before: Option<&Baseline>) {
         // A job that keeps running proves nothing.
-        if self.is_job() || !recovery::crashes_are_over(&self.tasks, now) {
+        if self.is_job() || !recovery::crashes_are_over(&self.history, now) {
             return;
         }
 
@@ -72,6 +74,7 @@ pub(crate) fn assess(index: &Index<'_>, before: Option<&Baseline>) -> Vec<Check>
     let mut checks = agents::assess(index, before);
     let exits = crate::exits::find(index.now).into_iter();
     checks.extend(exits.filter(|check| check.cause == Some(Cause::CrashLoop)));
+    checks.extend(failing_jobs(index));
     // A job that is merely long must not stop a change.
     if before.is_none() {
         checks.extend(stalls::assess(index));
@@ -87,6 +90,7 @@ pub(crate) fn assess(index: &Index<'_>, before: Option<&Baseline>) -> Vec<Check>
         recent
             .tasks
             .extend(service.tasks.iter().filter(|task| index.is_recent(task)));
+        recent.history.extend(service.tasks);
     }
     for mut services in frameworks.into_values() {
         for recent in services.values_mut() {
@@ -101,7 +105,7 @@ pub(crate) fn assess(index: &Index<'_>, before: Option<&Baseline>) -> Vec<Check>
         );
         if checks.len() == known && services.len() > 1 {
             let tasks: Vec<_> = services.into_values().flat_map(|one| one.tasks).collect();
-            checks.extend(all_fail(index, &tasks));
+            checks.extend(all_fail(index, &tasks, Cause::CrashLoop));
         }
     }
     checks.extend(index.frameworks.values().filter_map(|one| {
@@ -181,7 +185,25 @@ fn crash_loop<'a>(
     })
 }
 
-fn all_fail<'a>(index: &Index<'a>, tasks: &[&'a Task<'a>]) -> Option<Check> {
+/// A declared job is no crash loop, but a running framework whose jobs all fail gets nothing done.
+fn failing_jobs(index: &Index<'_>) -> Vec<Check> {
+    let mut frameworks = BTreeMap::<_, Vec<_>>::new();
+    for task in index.services.values().flatten() {
+        if task.declared_job && index.is_recent(task) && !index.is_completed(&task.framework_id) {
+            frameworks
+                .entry(&task.framework_id)
+                .or_default()
+                .push(*task);
+        }
+    }
+
+    frameworks
+        .values()
+        .filter_map(|jobs| all_fail(index, jobs, Cause::Stalled))
+        .collect()
+}
+
+fn all_fail<'a>(index: &Index<'a>, tasks: &[&'a Task<'a>], cause: Cause) -> Option<Check> {
     let streak = Streak::of(tasks, index.now.time);
     let (first, last) = (streak.failures.first()?, streak.failures.last()?);
     let framework = index.frameworks.get(&*last.framework_id)?;
@@ -195,6 +217,6 @@ fn all_fail<'a>(index: &Index<'a>, tasks: &[&'a Task<'a>]) -> Option<Check> {
             index.hostname(last),
             last.ending()
         );
-        Check::failed(framework.subject(), Cause::CrashLoop, detail).shown_by(last, first.started)
+        Check::failed(framework.subject(), cause, detail).shown_by(last, first.started)
     })
 }

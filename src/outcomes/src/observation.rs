@@ -32,8 +32,10 @@ pub struct Framework<'a> {
     pub completed: bool,
     /// The counts that its labels declare, by service. See [`crate::declared`].
     pub declared_replicas: BTreeMap<String, usize>,
-    /// When it last subscribed or changed its labels, or 0.
+    /// When it subscribed with these counts, or 0.
     pub declared_at: f64,
+    /// When it has raised the counts since then, by service. Only the master knows.
+    pub raised_at: BTreeMap<&'a str, f64>,
     /// Whether it has suppressed offers in all its roles.
     pub suppressed: Option<bool>,
     /// By this leader: the metric `master/frameworks/NAME/ID/offers/sent`.

@@ -19,12 +19,23 @@ pub(crate) fn is_over(tasks: &[&Task<'_>], failures: &[&Task<'_>], now: f64) -> 
 
     // In a slow crash loop, each replica works for a while.
     let trial = SHORTEST_QUIET_SECONDS.max(2.0 * last.duration());
-    let mut ends: Vec<_> = failures.iter().map(|task| task.updated).collect();
-    ends.retain(|end| *end > last.updated - WINDOW_SECONDS);
-    ends.sort_by(f64::total_cmp);
+    let mut series = failures.to_vec();
+    series.retain(|task| task.updated >= last.updated - WINDOW_SECONDS);
+    series.sort_by(|a, b| a.updated.total_cmp(&b.updated));
+    let Some(first) = series.first() else {
+        return false;
+    };
+    let ends: Vec<_> = series.iter().map(|task| task.updated).collect();
     let pauses = longest_pauses(&ends);
 
-    tasks.iter().any(|replica| {
+    // A later replica shows a repair, and an earlier one a rollback. A replica that was launched
+    // together with the failed ones has merely survived them.
+    let together = first.started - SHORTEST_QUIET_SECONDS..first.updated;
+    let mut others = tasks
+        .iter()
+        .filter(|task| !together.contains(&task.started));
+
+    others.any(|replica| {
         // The replica's launch may have been the repair, so earlier pauses predict nothing.
         let earlier = ends.partition_point(|end| *end < replica.started);
         let quiet = trial.max(QUIET_PER_PAUSE * pauses[earlier]);

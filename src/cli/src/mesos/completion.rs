@@ -26,8 +26,9 @@ const BASH: &str = r#"    local line=${COMP_LINE:0:COMP_POINT} typed name
     read -a typed <<<"$line"
     [[ $line == *' ' ]] && typed+=('')
     local last=${typed[${#typed[@]}-1]}
+    typed=("${typed[@]/#\~\//$HOME/}")
     COMPREPLY=()
-    for name in $("$1" __names__ "${typed[@]:1}" </dev/null 2>/dev/null); do
+    for name in $("${1/#\~\//$HOME/}" __names__ "${typed[@]:1}" </dev/null 2>/dev/null); do
         COMPREPLY+=("${name:${#last}-${#2}}")
     done
     [[ ${#COMPREPLY[@]} -gt 0 ]] && return 0
@@ -161,7 +162,7 @@ impl<'a> Line<'a> {
     }
 
     fn options(&self) -> Result<Options, clap::Error> {
-        let parser = Command::new("mesos")
+        let parser = Command::default()
             .no_binary_name(true)
             .args_override_self(true);
         let matches = Options::augment_args(parser).try_get_matches_from(&self.globals)?;

@@ -155,7 +155,7 @@ pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(),
     // A failed check logs its output there.
     if has_failed || life.task.health() == health(Some(false)) {
         let stderr = match silence {
-            Some(failure) => Err(failure),
+            Some(failure) => Err(failure.and("If the agent is only slow, raise --timeout")),
             None => end_of_stderr(cluster, &life.task, route).await,
         };
         match stderr {

@@ -10,11 +10,12 @@ use serde::{Deserialize, Serialize};
 use super::cluster::Cluster;
 use super::files::Route;
 use super::model::Task;
+use super::output::Format;
 use super::{Failure, Kind};
 
 pub const ENDPOINT: &str = "/task-launch";
 /// The default limit. A paused agent still accepts connections, and these details are optional.
-const TIMEOUT: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Seconds in each phase.
 #[derive(Default, Deserialize, Serialize)]
@@ -58,7 +59,10 @@ pub async fn ask<T: DeserializeOwned>(
     query: &str,
 ) -> Result<T, Failure> {
     let (mut server, behind) = route.to_agent(cluster, agent).await?;
-    server.access.timeout.get_or_insert(TIMEOUT);
+    // Scripts rely on complete JSON, also from a busy agent.
+    if cluster.format != Format::Json {
+        server.access.timeout.get_or_insert(TIMEOUT);
+    }
 
     let path = match behind {
         Some(id) => format!(

@@ -148,26 +148,6 @@ async fn state(cluster: &Cluster) -> Result<Snapshot, Failure> {
     }
 }
 
-/// A replica that the leader does not show looks like a missing one.
-async fn warn_of_unseen_tasks(cluster: &Cluster, state: &Snapshot) {
-    if state
-        .agents
-        .iter()
-        .any(|agent| agent.state == AgentState::Recovering)
-    {
-        note("Warning: replicas on agents that have not reregistered are not counted.");
-    }
-
-    // ACLs do not filter the metric.
-    let Ok(metrics) = cluster.master.metrics().await else {
-        return;
-    };
-    let visible = state.tasks.iter().filter(|task| task.is_current()).count();
-    if metrics.count("master/tasks_running") > Some(visible as u64) {
-        note("Warning: ACLs seem to hide tasks from you. Hidden replicas are not counted.");
-    }
-}
-
 async fn read(cluster: &Cluster, framework: Option<&str>) -> Result<Vec<Service>, Failure> {
     let time = cluster.master.leader_time().await?;
     let state = state(cluster).await?;
@@ -179,11 +159,11 @@ async fn read(cluster: &Cluster, framework: Option<&str>) -> Result<Vec<Service>
         let framework = names::find(&state.frameworks, typed)?;
         services.retain(|service| service.framework_id == framework.id);
     }
-    if services
-        .iter()
-        .any(|one| one.wanted > Some(one.replicas) && !one.problems.is_empty())
-    {
-        warn_of_unseen_tasks(cluster, &state).await;
+
+    let is_short = services.iter().any(|one| one.wanted > Some(one.replicas));
+    let mut agents = state.agents.iter();
+    if is_short && agents.any(|agent| agent.state == AgentState::Recovering) {
+        note("Warning: replicas on agents that have not reregistered are not counted.");
     }
 
     services.sort_by(|a, b| (&a.name, &a.framework_name).cmp(&(&b.name, &b.framework_name)));

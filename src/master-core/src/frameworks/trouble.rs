@@ -1,4 +1,5 @@
-//! Records what the master refuses schedulers, for `mesos doctor`. No decision depends on it.
+//! Records what the master refuses schedulers, and when they ask for more replicas, for
+//! `mesos doctor`. No decision depends on it.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -8,7 +9,24 @@ use proto::mesos::FrameworkInfo;
 use crate::ids::FrameworkId;
 use crate::master::Master;
 use crate::state::trouble::shortened;
-use crate::state::{Attempts, Rejection};
+use crate::state::{Attempts, Framework, Rejection};
+use crate::time::WallTime;
+
+impl Framework {
+    /// `next` is about to replace its info.
+    pub(super) fn note_raised_counts(&mut self, next: &FrameworkInfo, now: WallTime) {
+        let before = outcomes::declared::replicas_in(&self.info);
+        let earlier = std::mem::take(&mut self.counts_raised);
+
+        for (service, count) in outcomes::declared::replicas_in(next) {
+            if before.get(&service) < Some(&count) {
+                self.counts_raised.insert(service, now);
+            } else if let Some(time) = earlier.get(&service) {
+                self.counts_raised.insert(service, *time);
+            }
+        }
+    }
+}
 
 impl Master {
     pub(super) fn note_refused_subscription(&mut self, info: &FrameworkInfo, message: &str) {

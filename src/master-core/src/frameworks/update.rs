@@ -29,9 +29,7 @@ impl Master {
             .collect();
         let wall = self.now.wall;
         if let Some(framework) = self.framework_mut(id) {
-            if framework.info.labels != info.labels {
-                framework.labels_changed = wall;
-            }
+            framework.note_raised_counts(&info, wall);
             framework.capabilities = FrameworkCapabilities::new(&info);
             framework.roles = roles.clone();
             framework.info = Arc::new(info);

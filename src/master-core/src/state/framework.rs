@@ -116,8 +116,8 @@ pub struct Framework {
     /// 0 for one that is recovered.
     pub registered_time: WallTime,
     pub reregistered_time: WallTime,
-    /// Or 0. `mesos doctor` gives the scheduler time to launch the replicas that they declare.
-    pub labels_changed: WallTime,
+    /// When each service's declared count last rose. `mesos doctor` allows time for the launches.
+    pub counts_raised: OrdMap<String, WallTime>,
     /// Set when completed.
     pub unregistered_time: Option<WallTime>,
 
@@ -178,7 +178,7 @@ impl Framework {
             failover_deadline: None,
             registered_time: WallTime::default(),
             reregistered_time: WallTime::default(),
-            labels_changed: WallTime::default(),
+            counts_raised: OrdMap::new(),
             unregistered_time: None,
             tasks: OrdMap::new(),
             unacknowledged: OrdSet::new(),

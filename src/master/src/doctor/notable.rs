@@ -77,12 +77,10 @@ impl Census {
     }
 }
 
-/// ACLs can hide tasks, and a new leader learns of them only as their agents reregister.
+/// ACLs can hide tasks.
 fn shows_all_tasks(scene: &Scene<'_>, visible: &Framework) -> bool {
     let whole = scene.state.frameworks.get(&visible.id);
-    whole.is_none_or(|whole| {
-        whole.tasks.len() == visible.tasks.len() && scene.state.recovered_agents.is_empty()
-    })
+    whole.is_none_or(|whole| whole.tasks.len() == visible.tasks.len())
 }
 
 /// `frameworks` are the visible ones, in their order. A service keeps its declared count only if

@@ -97,18 +97,14 @@ pub(super) fn observe_task(task: &Task, shows_messages: bool) -> outcomes::Task<
 /// A new leader gives schedulers time to subscribe and to launch.
 fn declared_at(scene: &Scene<'_>, framework: &Framework) -> f64 {
     let elected = scene.state.elected_time.unwrap_or_default();
-    let subscribed = framework.registered_time.max(framework.reregistered_time);
-    subscribed
-        .max(framework.labels_changed)
-        .max(elected)
-        .as_secs_f64()
+    elected.max(framework.registered_time).as_secs_f64()
 }
 
-fn declared_replicas(framework: &Framework) -> BTreeMap<String, usize> {
-    let labels = framework.info.labels.iter().flat_map(|list| &list.labels);
-    outcomes::declared::framework_replicas(
-        labels.filter_map(|label| Some((label.key.as_str(), label.value.as_deref()?))),
-    )
+fn raised_at(framework: &Framework) -> BTreeMap<&str, f64> {
+    let raised = framework.counts_raised.iter();
+    raised
+        .map(|(service, time)| (service.as_str(), time.as_secs_f64()))
+        .collect()
 }
 
 /// What the reader may see.
@@ -118,7 +114,8 @@ pub(super) fn observe<'a>(scene: &Scene<'a>) -> Observation<'a> {
         name: framework.info.name.as_str().into(),
         subscribed: framework.connected() && framework.active,
         completed: framework.unregistered_time.is_some(),
-        declared_replicas: declared_replicas(framework),
+        declared_replicas: outcomes::declared::replicas_in(&framework.info),
+        raised_at: raised_at(framework),
         declared_at: declared_at(scene, framework),
         offers_blocked: blocked::describe(scene, framework),
         launches_rejected: schedulers::rejections(scene, framework),

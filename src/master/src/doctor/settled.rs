@@ -56,8 +56,6 @@ fn versions(state: &State) -> Vec<Version> {
 /// Proof that the tasks are settled.
 pub(super) struct Settled {
     versions: Vec<Version>,
-    /// Replicas are not counted while the leader waits for agents.
-    has_all_agents: bool,
     expires: Instant,
 }
 
@@ -73,15 +71,12 @@ impl Settled {
         });
         (all_run && stays_in_order(observe(scene))).then(|| Self {
             versions: versions(scene.state),
-            has_all_agents: scene.state.recovered_agents.is_empty(),
             expires: scene.now.instant + VALIDITY,
         })
     }
 
     pub(super) fn holds(&self, state: &State, now: Instant) -> bool {
-        now < self.expires
-            && self.has_all_agents == state.recovered_agents.is_empty()
-            && self.versions == versions(state)
+        now < self.expires && self.versions == versions(state)
     }
 }
 

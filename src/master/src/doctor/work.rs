@@ -146,6 +146,11 @@ impl<'a> Work<'a> {
             .checks
             .iter()
             .filter(|check| check.question == Question::Replicas);
+        let caveat = if self.scene.state.recovered_agents.is_empty() {
+            ""
+        } else {
+            ", not counting agents that have yet to reregister"
+        };
         let lasting = replicas.filter_map(|check| {
             let limit = if check.verdict == Verdict::Failed {
                 RECOVERY_SECONDS
@@ -156,7 +161,7 @@ impl<'a> Work<'a> {
                 .filter(|age| *age >= limit)?;
             Some(
                 self.object(check)?
-                    .with(format!("{check} (for {})", span(age))),
+                    .with(format!("{check} (for {}{caveat})", span(age))),
             )
         });
         report.add(

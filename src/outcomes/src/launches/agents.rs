@@ -50,11 +50,13 @@ pub(super) fn assess(index: &Index<'_>, before: Option<&Baseline>) -> Vec<Check>
 }
 
 /// The number of services that these failed launches belong to. A mistyped image or URI also fails
-/// several jobs, so such failures do not count.
-fn unrelated(failures: &[&Task<'_>]) -> usize {
-    let counted = failures
-        .iter()
-        .filter(|task| !task.declared_job || task.reason != Some(Reason::ContainerLaunchFailed));
+/// several single commands, whose frameworks end with them, so such failures do not count.
+fn unrelated(index: &Index<'_>, failures: &[&Task<'_>]) -> usize {
+    let counted = failures.iter().filter(|task| {
+        !task.declared_job
+            || !index.is_completed(&task.framework_id)
+            || task.reason != Some(Reason::ContainerLaunchFailed)
+    });
     let services: BTreeSet<_> = counted
         .map(|task| (&task.framework_id, task.service()))
         .collect();
@@ -212,7 +214,7 @@ impl<'a> Inquiry<'a, '_> {
                 let Tally { succeeded, failed } = frameworks[&*task.framework_id];
                 failed as f64 / (failed + succeeded).max(1) as f64
             });
-            if (can_start || unrelated(&failures) >= SERVICES)
+            if (can_start || unrelated(index, &failures) >= SERVICES)
                 && rates.product::<f64>() * (index.agents.len() as f64) < CHANCE
             {
                 self.record(agent, Verdict::Failed, "launches", &failures);

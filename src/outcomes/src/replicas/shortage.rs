@@ -6,7 +6,8 @@ use super::Replicas;
 use crate::index::Index;
 use crate::{Cause, Check, Question, RECOVERY_SECONDS, Task, Verdict};
 
-/// Most schedulers replace a task only after its grace period.
+/// Most schedulers replace a task only after its grace period. Doctor has a separate finding for a
+/// kill that hangs.
 fn holds_a_place(task: &Task<'_>) -> bool {
     task.is_live() || task.state == TaskState::TaskKilling
 }
@@ -23,7 +24,10 @@ pub(super) fn judge<'a>(index: &Index<'a>, service: &Replicas<'a>, count: &str) 
 
     let now = index.now.time;
     let framework = index.frameworks.get(service.framework);
-    let declared = framework.map_or(0.0, |framework| framework.declared_at);
+    let declared = framework.map_or(0.0, |framework| {
+        let raised = framework.raised_at.get(service.name).unwrap_or(&0.0);
+        raised.max(framework.declared_at)
+    });
     let since = last_progress(&service.tasks, wanted, now).max(declared);
 
     let subject = index.subject(service.framework, service.name);

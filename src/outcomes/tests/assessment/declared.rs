@@ -108,7 +108,7 @@ fn replicas_that_keep_ending_are_a_crash_loop_until_the_teardown() {
 
 #[test]
 fn a_job_is_no_service_no_crash_loop_and_no_lost_replica() {
-    let mut cluster = with("job", 9, TaskFailed);
+    let mut cluster = with("job", 7, TaskFailed);
     launch(&mut cluster, "other", 0, TaskRunning);
     cluster
         .tasks
@@ -116,7 +116,7 @@ fn a_job_is_no_service_no_crash_loop_and_no_lost_replica() {
         .for_each(|task| task.read_label(JOB, "true"));
     let before = Baseline::of(&cluster);
 
-    kill(&mut cluster, 9, Some(Reason::SlaveDraining));
+    kill(&mut cluster, 7, Some(Reason::SlaveDraining));
     assert!(outcomes::services(&cluster).is_empty());
     assert_eq!(causes(&cluster), []);
     assert!(verdict(&before, &cluster) < Verdict::Unknown);
@@ -135,6 +135,24 @@ fn jobs_show_a_broken_agent_but_mistyped_images_do_not() {
             job.has_run = false;
             job.reason = Some(reason);
         }
+        assert_eq!(causes(&cluster), [Cause::AgentFails]);
+
+        cluster.frameworks[0].completed = true;
         assert_eq!(causes(&cluster), expected);
     }
+}
+
+#[test]
+fn a_running_framework_whose_jobs_all_fail_is_stalled_and_stops_the_gate() {
+    let before = Baseline::of(&cluster());
+    let mut cluster = with("job", 8, TaskFailed);
+    cluster
+        .tasks
+        .iter_mut()
+        .for_each(|task| task.declared_job = true);
+    assert_eq!(causes(&cluster), [Cause::Stalled]);
+    assert_eq!(verdict(&before, &cluster), Verdict::Failed);
+
+    cluster.frameworks[0].completed = true;
+    assert_eq!(causes(&cluster), []);
 }

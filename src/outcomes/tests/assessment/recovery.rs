@@ -55,6 +55,7 @@ fn only_a_new_failure_brings_a_finding_back() {
 fn a_loop_with_a_doubling_delay_is_found_beside_healthy_replicas() {
     let mut cluster = cluster();
     start(&mut cluster);
+    cluster.time += 60.0;
     crash(&mut cluster, 3);
     for delay in [10.0, 20.0, 40.0, 80.0, 160.0] {
         cluster.time += delay;
@@ -79,6 +80,7 @@ fn a_loop_in_which_each_replica_works_for_two_minutes_is_found() {
 fn a_replica_stays_missed_after_its_replacements_crashed() {
     let mut cluster = cluster();
     start(&mut cluster);
+    cluster.time += 60.0;
     start(&mut cluster);
     kill(&mut cluster, 1, None);
     cluster.tasks[1].state = TaskFailed;
@@ -106,4 +108,12 @@ fn a_rollback_clears_for_doctor_but_the_gate_needs_a_launch_that_works() {
     start(&mut cluster);
     cluster.time += 31.0;
     assert_eq!(verdict(&before, &cluster), Verdict::Passed);
+}
+
+#[test]
+fn the_one_survivor_of_a_deployment_does_not_clear_its_crashes() {
+    let mut cluster = with("web", 1, TaskRunning);
+    crash(&mut cluster, 3);
+    cluster.time += 300.0;
+    assert_eq!(causes(&cluster), [Cause::NotRelaunched, Cause::CrashLoop]);
 }
