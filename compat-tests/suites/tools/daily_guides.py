@@ -15,6 +15,7 @@ from harness import plain_image
 from harness.long import long
 from harness.procedures import blocks
 from harness.scripted_registry import Registry
+from harness.shown_output import step
 from suites.tools.support.machines import MARKS, MASTERS, machines, site  # noqa: F401
 
 pytestmark = [*MARKS, long]
@@ -33,6 +34,7 @@ def registry_on(host):
 
 
 @pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))
+@pytest.mark.needs("mesos-preflight")
 def test_images_come_from_the_default_registry_a_private_one_and_a_mirror(site):
     agent = site.host("agent1")
     with registry_on(agent) as hub, registry_on(agent) as own:
@@ -40,7 +42,7 @@ def test_images_come_from_the_default_registry_a_private_one_and_a_mirror(site):
         own.publish("shop/web")
         own.publish("hub/library/alpine")
         own.demand(base64.b64encode(b"mesos:PASSWORD").decode())
-        site.configure("agent1", docker_registry=f"http://{hub.address}")
+        site.configure("agent1", docker_registry=f"http://{hub.address}", isolation="cgroups/cpu")
 
         with site.reading("guides/images.md") as page:
             for label in "enable", "check", "login", "private", "mirror":
@@ -52,6 +54,7 @@ def test_images_come_from_the_default_registry_a_private_one_and_a_mirror(site):
 
             page.do("undo", "agent1")
             site.wait_registered()
+            assert agent.run("cat /etc/mesos-agent/isolation") == "cgroups/cpu\n"
             assert "plain" in site.run("mesos run -- echo plain")
 
 
@@ -77,8 +80,11 @@ def test_an_agent_is_added_and_removed_under_a_service(site):
 def test_an_agent_changes_its_rack_with_its_task_and_then_its_id(site):
     site.start_service(1)
     before = running_tasks(site)
-    process = site.pid("agent1")
     with site.reading("guides/change-agent.md") as page:
+        page.do("allow", "agent1")
+        site.wait_registered()
+        process = site.pid("agent1")
+
         site.configure("agent1", resources="cpus:4;mem:8")
         refusal = site.attempt(page.script("change"), "agent1")
         assert site.pid("agent1") == process, refusal
@@ -100,25 +106,76 @@ def running_tasks(site):
     return [task["id"] for task in site.listed("task") if task["state"] == "TASK_RUNNING"]
 
 
-def test_a_task_survives_a_replaced_master_a_restore_and_its_undoing(machines):
+def copy_backup(machines):
+    saved = machines.run("cat /var/lib/mesos/registry.json")
+    for name in MASTERS[1:]:
+        machines.write("/var/lib/mesos/registry.json", saved, name)
+
+
+def leader_last(machines):
+    """Waits until the three masters vote, and one of them has recovered the registry."""
+    machines.wait("mesos doctor | grep 'Masters: 3 voting' && mesos quota show")
+    masters = json.loads(machines.attempt("mesos doctor -o json"))["masters"]
+    leaders = [one["hostname"] for one in masters if one["state"] == "leader"]
+    return sorted(MASTERS, key=lambda name: name in leaders)
+
+
+def grow_to_five_and_shrink(machines, page):
+    spare_machines = ["agent3", "agent4"]
+    for name in MASTERS:
+        page.do("grow", name)
+        leader_last(machines)
+    for name in spare_machines:
+        machines.run("cp /etc/mesos/zk /etc/mesos-master", name)
+        page.do("grow", name)
+    page.see("five")
+
+    for name in spare_machines:
+        page.do("stop", name)
+    machines.run("systemctl restart mesos-master", leader_last(machines)[-1])
+    for name in leader_last(machines):
+        page.do("shrink", name)
+        leader_last(machines)
+    page.see("check")
+
+
+def test_a_task_and_a_quota_survive_while_masters_are_added_replaced_and_removed(machines):
+    machines.start_zookeeper()
+    machines.start_master(quorum=1)
+    machines.start_agent()
+    machines.start_service(1)
+    before = running_tasks(machines)
+    machines.run("mesos quota set web --limit cpus:3")
+
+    with machines.reading("guides/replace-master.md") as page:
+        machines.run(step("guides/backup.md", "backup").script + "systemctl stop mesos-master")
+        copy_backup(machines)
+        for label in "seed", "start":
+            for name in MASTERS:
+                page.do(label, name)
+        page.see("check")
+
+        machines.run("systemctl stop mesos-master", "master3")
+        page.see("before")
+        page.do("stop", "master3")
+        page.do("start", "master3")
+        page.see("check")
+        grow_to_five_and_shrink(machines, page)
+
+    assert "cpus:3" in machines.run("mesos quota show")
+    assert running_tasks(machines) == before
+
+
+def test_a_task_survives_a_restore_and_its_undoing(machines):
     machines.start_three_masters()
     machines.start_agent()
     machines.start_service(1)
     before = running_tasks(machines)
     machines.run("mesos quota set web --limit cpus:3")
 
-    machines.run("systemctl stop mesos-master", "master3")
-    with machines.reading("guides/replace-master.md") as page:
-        page.see("before")
-        page.do("stop", "master3")
-        page.do("start", "master3")
-        page.see("check")
-
     with machines.reading("guides/backup.md") as page:
         page.do("backup")
-        saved = machines.run("cat /var/lib/mesos/registry.json")
-        for name in MASTERS[1:]:
-            machines.write("/var/lib/mesos/registry.json", saved, name)
+        copy_backup(machines)
         machines.run("mesos quota set web --limit cpus:2")
 
         for change, limit in ("restore", "cpus:3"), ("undo", "cpus:2"):

@@ -104,14 +104,19 @@ class Machines:
         self.run("systemctl start mesos-master")
         self.wait("curl -si master1:5050/removed-agents | grep -E '^HTTP/1.1 (200|401)'")
 
-    def start_three_masters(self) -> None:
+    def start_zookeeper(self) -> None:
         if reason := zookeeper.missing():
             pytest.skip(reason)
         self.daemons(zookeeper.ZooKeeper(port=2181, more="clientPortAddress=0.0.0.0\n")).start()
         self.address = "zk://zk1:2181,zk2:2181,zk3:2181/mesos"
 
         for name in MASTERS:
-            self.configure(name, zk=self.address, quorum=2, registry_fetch_timeout="10mins")
+            self.configure(name, zk=self.address, registry_fetch_timeout="10mins")
+
+    def start_three_masters(self) -> None:
+        self.start_zookeeper()
+        for name in MASTERS:
+            self.configure(name, quorum=2)
             self.run("systemctl start mesos-master", name)
             # The masters are elected in the order in which they join.
             self.wait("grep -q 'leading master\\|elected' /var/log/mesos/mesos-master.INFO", name)
