@@ -170,7 +170,11 @@ impl Kind {
 
     fn of_mismatch(mismatch: Mismatch) -> Self {
         match mismatch {
-            Mismatch::Gpus => Self::MISSING_CAPABILITY,
+            Mismatch::Gpus => Self {
+                remedy: "With 'mesos run', add --gpus. Other schedulers must subscribe with \
+                    that capability.",
+                ..Self::MISSING_CAPABILITY
+            },
             Mismatch::Region => blocking(
                 "region",
                 "The agent is in a different region from the master.",
