@@ -94,7 +94,7 @@ def test_the_tutorial_leads_to_three_replicas_and_a_drain_without_an_outage(read
     shown = reader.enter("inspect")
     assert "web." in shown and "Addresses:" in shown
     samples = []
-    assert "was killed by a drain" in reader.enter("drain", meanwhile=lambda: samples.append(reader.serving()))
+    assert "was killed:" in reader.enter("drain", meanwhile=lambda: samples.append(reader.serving()))
     assert min(samples) >= 1 and samples[-1] == 3
     reader.enter("cleanup", until="Service web was torn down")
     eventually(lambda: reader.serving() == 0)

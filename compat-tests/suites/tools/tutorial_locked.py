@@ -149,8 +149,8 @@ def test_a_service_is_started_inspected_drained_and_ended(master1, principal):
     for inspector in reader, Reader(master1, "viewer"):
         assert "Addresses:" in inspector.enter("inspect")
 
-    Reader(master1, "ops").enter("drain")
-    assert "was killed by a drain" in log.read_text()
+    assert "Moving service web" in Reader(master1, "ops").enter("drain")
+    assert "was killed:" in log.read_text()
     assert len(json.loads(master1.run("mesos task list --state running -o json"))) == 3
 
     master1.run(reader.script("cleanup").splitlines()[0])
