@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use proto::mesos::ExecutorInfo;
 
-use super::{Decision, ExecutorKey, Generation, Launches, is_launching, listed};
+use super::{Decision, ExecutorKey, Generation, Launches, TaskKey, is_launching, listed};
 use crate::ids::{AgentId, ExecutorId};
 use crate::state::{Agent, State, Task, is_terminal};
 
@@ -72,6 +72,21 @@ impl Launches {
     /// A report, a new run or another exit has settled whether the executor exists.
     pub(super) fn end_doubt(&mut self, agent: &AgentId, executor: &ExecutorKey) {
         self.early_exits.remove(&(agent.clone(), executor.clone()));
+    }
+
+    /// Call it after a task's update. A run that was listed again may be dead, so it must not stay
+    /// listed after its last task: the agent would drop a relaunch.
+    pub(crate) fn review_relisted_run(
+        &mut self,
+        state: &State,
+        agent: &AgentId,
+        task: TaskKey,
+    ) -> Option<Decision> {
+        let executor = listed(state, agent, &task)?.executor_id()?.into();
+        let exit = self.early_exits.get(&(agent.clone(), (task.0, executor)))?;
+        let run = exit.is_listed_again.then(|| exit.run.clone())?;
+
+        self.review_exit(state, &run)
     }
 
     /// Lists the run while it has a task that has started.
