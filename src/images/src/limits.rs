@@ -1,4 +1,4 @@
-//! Limits on what a registry sends. docs/operate/containers.md states them.
+//! Limits on what a registry sends. docs/reference/limits.md states them.
 
 use proto::json::Value;
 

@@ -1,4 +1,4 @@
-//! The decisions about retries, slots, flushes and expiry. They use no clock and no I/O. docs/operate/containers.md states the numbers.
+//! The decisions about retries, slots, flushes and expiry. They use no clock and no I/O. docs/reference/limits.md states the numbers.
 
 use std::time::Duration;
 

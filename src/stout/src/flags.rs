@@ -9,7 +9,7 @@
 //! arguments are skipped; a value `file://path` stands for the content of that file, except for flags that
 //! are paths. Errors appear in the order of the flag names, not of the command line; [`examine`] gives all.
 //!
-//! A flag that this build cannot honour yet carries [`Support::DefaultOnly`]: setting it to anything but
+//! A flag that this build cannot honour carries [`Support::DefaultOnly`]: setting it to anything but
 //! its default is an error, never ignored. Where tasks could not tell the difference it carries
 //! [`Support::WithoutEffect`]: any value is taken, and a warning says what is absent.
 //!

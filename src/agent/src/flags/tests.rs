@@ -263,11 +263,11 @@ fn what_an_agent_does_not_start_with_is_refused_in_upstreams_words() {
 fn what_is_not_built_yet_is_refused_by_name() {
     assert_eq!(
         load_error(&["--master_detector=org_detector"]),
-        "Flag 'master_detector' is not supported by this build yet: only its default can be used"
+        "Flag 'master_detector' is not supported by this build: only its default can be used"
     );
     assert_eq!(
         check_error(&["--isolation=network/port_mapping"]),
-        "Flag 'isolation' does not support 'network/port_mapping' in this build yet: use network/cni or network/ports"
+        "Flag 'isolation' does not support 'network/port_mapping' in this build: use network/cni or network/ports"
     );
     assert_eq!(
         check_error(&["--containerizers=docker,rkt"]),
@@ -332,7 +332,7 @@ fn executor_variables_are_pairs_of_strings() {
 fn help_marks_what_is_not_built_yet() {
     let usage = AgentFlags::unset(&host()).usage(None);
     let not_yet = AgentFlags::flags().iter().filter(|flag| flag.spec.support == Support::DefaultOnly).count();
-    assert_eq!(usage.matches("Not supported by this build yet").count(), not_yet);
+    assert_eq!(usage.matches("Not supported by this build").count(), not_yet);
 }
 
 /// What people set, as flags or variables, and what is shown of it.

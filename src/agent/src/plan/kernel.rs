@@ -1,6 +1,6 @@
 //! Compares the agent's flags with what the kernel supports, at start and in `mesos-preflight`.
 //!
-//! The cgroups isolators check their own controllers. `docs/operate/kernels.md` lists every feature and fallback.
+//! The cgroups isolators check their own controllers. `docs/reference/kernels.md` lists every feature and fallback.
 
 use containerizer::{Isolation, KernelFeature};
 use linux::kernel::{Kernel, OLDEST};

@@ -261,7 +261,7 @@ fn old_names_work_warn_and_are_shown() {
 fn what_is_not_built_yet_is_refused_by_name() {
     assert_eq!(
         load_error(&["--master_contender=org_contender"]),
-        "Flag 'master_contender' is not supported by this build yet: only its default can be used"
+        "Flag 'master_contender' is not supported by this build: only its default can be used"
     );
 }
 
@@ -280,7 +280,7 @@ fn help_marks_what_is_not_built_yet() {
     let usage = MasterFlags::unset().usage(None);
     assert!(usage.starts_with("Usage: mesos-master [options]\n\n  --acls=VALUE "), "{usage}");
     let not_yet = MasterFlags::flags().iter().filter(|flag| flag.spec.support == Support::DefaultOnly).count();
-    assert_eq!(usage.matches("Not supported by this build yet").count(), not_yet);
+    assert_eq!(usage.matches("Not supported by this build").count(), not_yet);
 }
 
 /// What DC/OS sets, and what is shown of it.

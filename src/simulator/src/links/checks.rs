@@ -14,7 +14,7 @@ const SURVIVAL: &str = "no partition or pause breaks a link";
 const RESUMPTION: &str = "no reset breaks a link between processes that can connect";
 const RECOVERY: &str = "a link works within 5 seconds of a repair";
 
-/// What docs/operate/connections.md allows to arrive twice at a peer without a session.
+/// What docs/internals/links.md allows to arrive twice at a peer without a session.
 const REPEATABLE: [&str; 10] = [
     "PingSlaveMessage",
     "PongSlaveMessage",

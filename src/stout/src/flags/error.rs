@@ -63,13 +63,13 @@ pub enum FlagsError {
     #[error("{0}")]
     Invalid(String),
     /// This build does not do what the flag asks for.
-    #[error("Flag '{name}' is not supported by this build yet: only its default can be used")]
+    #[error("Flag '{name}' is not supported by this build: only its default can be used")]
     Unsupported {
         /// As given.
         name: String,
     },
     /// This build does not do what this value asks for.
-    #[error("Flag '{name}' does not support '{value}' in this build yet: {remedy}")]
+    #[error("Flag '{name}' does not support '{value}' in this build: {remedy}")]
     UnsupportedValue {
         /// The flag.
         name: String,

@@ -341,9 +341,9 @@ fn what_is_not_built_yet_can_only_have_its_default() {
     assert_eq!(loaded(&["--later=2048MB"]).later, Bytes::gigabytes(2));
     assert_eq!(
         error(&["--later=1GB"]),
-        "Flag 'later' is not supported by this build yet: only its default can be used"
+        "Flag 'later' is not supported by this build: only its default can be used"
     );
-    assert_eq!(error(&["--unset="]), "Flag 'unset' is not supported by this build yet: only its default can be used");
+    assert_eq!(error(&["--unset="]), "Flag 'unset' is not supported by this build: only its default can be used");
 }
 
 #[test]
@@ -368,7 +368,7 @@ fn the_usage_has_two_columns() {
         ("--[no-]name4", "Set name4"),
         ("--with_alias=VALUE, --a=VALUE", "Set a"),
         ("--unset=VALUE", "Set unset"),
-        ("", "Not supported by this build yet: only the default can be used."),
+        ("", "Not supported by this build: only the default can be used."),
     ] {
         let name = if name.is_empty() { name.to_owned() } else { format!("  {name}") };
         assert!(usage.contains(&format!("\n{name:36}{help}\n")), "{usage}");

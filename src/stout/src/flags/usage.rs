@@ -50,7 +50,7 @@ fn help(spec: &Spec, default: Option<&String>) -> String {
     }
     match spec.support {
         Support::Implemented => {}
-        Support::DefaultOnly => text.push_str("\nNot supported by this build yet: only the default can be used."),
+        Support::DefaultOnly => text.push_str("\nNot supported by this build: only the default can be used."),
         Support::WithoutEffect(absent) => text.push_str(&format!("\nAccepted, but without effect: {absent}.")),
     }
     if spec.since > crate::Release::OLDEST {
