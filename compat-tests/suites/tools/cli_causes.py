@@ -2,6 +2,8 @@
 
 import contextlib
 import json
+import os
+import pwd
 import shutil
 import subprocess
 
@@ -10,7 +12,7 @@ import pytest
 from harness import deadline
 from harness.batch import Batch
 from harness.cli import Mesos, Terminal
-from harness.cluster import free_port
+from harness.cluster import BIN_DIR, free_port
 from harness.waiting import eventually
 
 pytestmark = [pytest.mark.needs("mesos", "mesos-execute"), pytest.mark.ours_only("the commands and the warnings are ours")]
@@ -145,3 +147,12 @@ def test_misread_flags_keep_their_meaning_and_cause_warnings(start_cluster):
         (own.master, "'run_tasks[0].principals' has the type ANY"),
     ]:
         assert any(line.startswith("W") and text in line for line in daemon.log().splitlines()), text
+
+
+def test_without_home_as_under_systemd_paths_start_at_the_users_home_directory(tmp_path):
+    settings = tmp_path / "config.toml"
+    settings.write_text('[master]\nca = "~/no-such-ca.pem"\n')
+    command = [BIN_DIR / "mesos", "agent", "list", f"--master=127.0.0.1:{free_port()}"]
+
+    done = deadline.run(command, 60, text=True, env={"MESOS_CLI_CONFIG": str(settings)})
+    assert os.path.join(pwd.getpwuid(os.getuid()).pw_dir, "no-such-ca.pem") in done.stderr, done

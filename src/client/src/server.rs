@@ -138,6 +138,9 @@ impl Server {
                 return Kind::Unreachable.because(format!("{self} cannot be reached over TLS: {error}. Check the address, --ca, --cert and --key"));
             }
             ClientError::Connect(_, error) => stout::strerror(error),
+            ClientError::Connection(_) if self.access.tls.is_none() => {
+                format!("{error}. If it requires TLS, use --ca")
+            }
             ClientError::Request(_) | ClientError::Connection(_) => error.to_string(),
         };
         Kind::Unreachable

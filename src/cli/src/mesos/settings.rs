@@ -83,14 +83,15 @@ impl Daemon {
 fn path() -> (PathBuf, bool) {
     match std::env::var_os("MESOS_CLI_CONFIG").filter(|path| !path.is_empty()) {
         Some(path) => (path.into(), true),
-        None => (PathBuf::from(std::env::var_os("HOME").unwrap_or_default()).join(".mesos/config.toml"), false),
+        // systemd sets no HOME for root's units. `home_dir` then asks the user database.
+        None => (std::env::home_dir().unwrap_or_default().join(".mesos/config.toml"), false),
     }
 }
 
 /// Resolves a path of the settings file: `~` is the home directory, and relative paths start at the file's directory.
 fn locate(file: &Path) -> PathBuf {
-    match (file.strip_prefix("~"), std::env::var_os("HOME")) {
-        (Ok(rest), Some(home)) => Path::new(&home).join(rest),
+    match (file.strip_prefix("~"), std::env::home_dir()) {
+        (Ok(rest), Some(home)) => home.join(rest),
         _ => path().0.with_file_name(file),
     }
 }

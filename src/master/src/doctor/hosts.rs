@@ -94,7 +94,7 @@ pub(super) fn check(report: &mut Report, doctor: &Doctor, scene: &Scene<'_>) {
     report.add(
         "hosts_unmatched",
         Warning,
-        "Entries of the whitelist or the maintenance schedule match no agent, so they have no effect.",
+        "Entries of the whitelist or the maintenance schedule match no agent.",
         listed.chain(of_schedule(state, &absent)),
         "Compare them with 'mesos agent list'. The whitelist needs one exact host name on each line, without comments. \
          A scheduled machine needs both the host name and the IP of its agent.",
