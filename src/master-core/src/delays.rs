@@ -106,11 +106,9 @@ impl Master {
                 state.inverse_offers.get(id)?.deadline?,
                 config.offer_timeout?,
             ),
-            Timer::Allocation
-            | Timer::RegistryGc
-            | Timer::Permissions(_)
-            | Timer::Question(_)
-            | Timer::ReviewExit(_) => return None,
+            Timer::Allocation | Timer::RegistryGc | Timer::Permissions(_) | Timer::Question(_) => {
+                return None;
+            }
         })
     }
 }

@@ -328,7 +328,6 @@ impl Master {
                 Timer::Offer(offer) => self.offer_timeout(offer),
                 Timer::InverseOffer(offer) => self.rescind_inverse_offer(&offer),
                 Timer::Question(launch) => self.question_launch(*launch),
-                Timer::ReviewExit(run) => self.review_exit(*run),
                 Timer::RegistryGc => self.collect_registry_garbage(),
             }
         }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::ids::{AgentId, FrameworkId, OfferId};
-use crate::launches::{LaunchId, RunId};
+use crate::launches::LaunchId;
 use crate::time::Instant;
 
 /// What a timer is for.
@@ -28,8 +28,6 @@ pub(crate) enum Timer {
     Permissions(crate::Grantee),
     /// Ask an agent again about a launch that it may have ignored.
     Question(Box<(AgentId, LaunchId)>),
-    /// Check whether the tasks of an executor have outlived its exit message.
-    ReviewExit(Box<RunId>),
 }
 
 /// A set of timers in the order in which they are due.

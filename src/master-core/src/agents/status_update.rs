@@ -58,11 +58,6 @@ impl Master {
         }
         self.apply_decisions(&agent, decisions);
         self.update_task(&framework, &task, &update);
-
-        let key = (framework.clone(), task);
-        let decision = self.launches.review_relisted_run(&self.state, &agent, key);
-        self.apply_decisions(&agent, Vec::from_iter(decision));
-
         if connected {
             self.state.counters.valid_status_updates += 1;
         } else {

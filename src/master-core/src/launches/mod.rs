@@ -17,11 +17,10 @@
 //! | Input | Module |
 //! |---|---|
 //! | KILL, SHUTDOWN, and the loss of a task, an agent or a framework | `orders` |
-//! | Launches and exits of executors | `runs`, `early_exits` |
+//! | Launches and exits of executors | `runs` |
 //! | Reregistrations | `reports` |
 //! | Status updates | `updates`, `ends` |
 
-mod early_exits;
 mod ends;
 mod orders;
 mod reports;
@@ -36,7 +35,6 @@ use crate::Resources;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use crate::state::{BoundedMap, State, Task};
 
-pub(crate) use early_exits::RunId;
 pub(crate) use ends::is_acknowledged;
 pub(crate) use reports::Report;
 pub(crate) use updates::Subject;
@@ -111,7 +109,7 @@ pub(crate) enum Decision {
     ListExecutor(FrameworkId, Box<ExecutorInfo>),
     /// The agent's report lacks the executor.
     RemoveUnreportedExecutor(ExecutorKey),
-    /// The launch that should start the executor was lost or refused, or it exited early.
+    /// The launch that should start the executor was lost or refused.
     RemoveUnstartedExecutor(ExecutorKey),
 }
 
@@ -138,7 +136,6 @@ struct AgentRecord {
 pub(crate) struct Launches {
     latest: Generation,
     agents: BTreeMap<AgentId, AgentRecord>,
-    early_exits: BTreeMap<(AgentId, ExecutorKey), early_exits::EarlyExit>,
     /// The latest ends of tasks that were not listed. The others are in their framework's completed tasks.
     unlisted_ends: VecDeque<ends::End>,
     removed_frameworks: BoundedMap<FrameworkId, ()>,
@@ -149,7 +146,6 @@ impl Default for Launches {
         Self {
             latest: Generation::REPORTED,
             agents: BTreeMap::new(),
-            early_exits: BTreeMap::new(),
             unlisted_ends: VecDeque::new(),
             removed_frameworks: BoundedMap::new(MAX_REMOVED_FRAMEWORKS),
         }

@@ -88,15 +88,7 @@ impl Launches {
             },
             must_end: false,
         };
-        self.end_doubt(agent, &executor);
         self.agent_mut(agent).executors.insert(executor, run);
-    }
-
-    /// The generation of a run whose tasks have no status yet, unless it was told to end.
-    pub(super) fn starting_run(&self, agent: &AgentId, key: &ExecutorKey) -> Option<Generation> {
-        let run = self.agents.get(agent)?.executors.get(key)?;
-        let is_starting = matches!(run.state, RunState::Starting { .. });
-        (is_starting && !run.must_end).then_some(run.generation)
     }
 
     fn run_mut(&mut self, agent: &AgentId, executor: &ExecutorKey) -> Option<&mut Run> {
@@ -140,7 +132,6 @@ impl Launches {
 
     /// Unless it was given up, the run has ended.
     pub(crate) fn executor_unlisted(&mut self, agent: &AgentId, executor: &ExecutorKey) {
-        self.end_doubt(agent, executor);
         if self
             .run_mut(agent, executor)
             .is_some_and(|run| !run.is_away())
@@ -235,7 +226,6 @@ impl Launches {
         let mut decisions = Vec::new();
         let mut returned = BTreeSet::new();
         for (key, info) in report.executors() {
-            self.end_doubt(&report.agent.id, &key);
             let Some(framework) = state.frameworks.get(&key.0) else {
                 continue;
             };
