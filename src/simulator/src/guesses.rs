@@ -20,6 +20,8 @@ pub struct ForgottenExecutor {
     /// The leader has handled the exit message.
     was_unlisted: bool,
     listed_again_at: Option<u64>,
+    /// The agent's own exit message for this run has not reached a master yet.
+    awaits_second_exit: bool,
 }
 
 impl World {
@@ -52,11 +54,37 @@ impl World {
             container: number,
             was_unlisted: false,
             listed_again_at: None,
+            awaits_second_exit: true,
         });
         self.count("repeated exit");
         self.after(crate::world::Node::Master(master), 0, move |world| {
             world.master_receives(master, &message)
         });
+    }
+
+    /// Called before a master gets a message. After `repeat-exit`, the run's real exit message is
+    /// its second. It names no run, so the master applies it to the next one if that is listed.
+    pub fn watch_second_exit(&mut self, from: &str, message: &master_core::IncomingMessage) {
+        let master_core::IncomingMessage::ExitedExecutor(exit) = message else {
+            return;
+        };
+
+        for forgotten in &mut self.forgotten_executors {
+            let key = &forgotten.key;
+            let is_second_exit = forgotten.awaits_second_exit
+                && !self.containers.contains_key(&forgotten.container)
+                && from == agent_pid(key.agent)
+                && exit.framework_id.value == key.framework
+                && exit.executor_id.value == key.id;
+            if !is_second_exit {
+                continue;
+            }
+
+            forgotten.awaits_second_exit = false;
+            if forgotten.listed_again_at.take().is_some() {
+                forgotten.was_unlisted = false;
+            }
+        }
     }
 
     /// Whether the leader had forgotten the executor at any time from `since` on.

@@ -197,6 +197,8 @@ impl World {
                 format!("{} from {}", message.name, message.from),
             );
         };
+        self.watch_second_exit(&message.from, &decoded);
+
         let event = Event::Message {
             from: from.clone(),
             message: decoded,
