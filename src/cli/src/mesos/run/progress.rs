@@ -68,7 +68,7 @@ impl Progress {
                 self.reporter = JoinSet::from_iter([report_launch(
                     cluster.clone(),
                     framework.to_owned(),
-                    task,
+                    *task,
                 )]);
             }
             (_, Some(Wait::Offer(_))) => {

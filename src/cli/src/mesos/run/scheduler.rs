@@ -125,7 +125,7 @@ pub enum Report {
 pub enum Wait {
     /// With the last offer that was too small.
     Offer(Option<Box<Offer>>),
-    Launch(Task),
+    Launch(Box<Task>),
 }
 
 pub struct Scheduler {
@@ -340,7 +340,7 @@ impl Scheduler {
             return None;
         }
         if let Some(task) = self.live().find(|task| task.phase == Phase::Launching) {
-            return Some(Wait::Launch(task.clone()));
+            return Some(Wait::Launch(Box::new(task.clone())));
         }
         (self.wants_offers && !self.placement.waits_for_better_agent())
             .then(|| Wait::Offer(self.too_small.clone()))
