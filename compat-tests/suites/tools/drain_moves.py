@@ -88,6 +88,27 @@ def test_the_old_replicas_of_a_failed_update_stay_until_it_is_rolled_back(site):
 
 
 @long
+def test_an_update_completes_before_its_agent_is_deactivated(site):
+    site.start()
+    scheduler, _ = site.serve("web", 2)
+    site.settle("web", 2)
+    scheduler.terminate()
+    scheduler.wait(60)
+
+    gate = site.directory / "gate"
+    script = f"until test -e {gate}; do sleep 0.5; done; touch ready; exec sleep 3600"
+    site.serve("web", 2, "--update", ("sh", "-c", script))
+    eventually(lambda: len(site.tasks("web")) == 3, 120, "a new replica is on node1", 0.3)
+    site.add_agent()
+
+    with site.mesos.running(f"agent drain node1 --yes {PATIENT}") as (process, sees):
+        sees("update is not complete")
+        gate.touch()
+        assert process.wait(400) == 0, sees("")
+    assert list(site.healthy("web").values()) == ["node2"] * 2
+
+
+@long
 def test_a_replacement_that_never_comes_costs_one_replica_in_all(site):
     site.start(registry="replicated_log", agent_ping_timeout="3secs")
     scheduler, _ = site.serve("web", 3)

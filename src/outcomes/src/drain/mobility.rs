@@ -34,7 +34,9 @@ impl fmt::Display for Hindrance {
             Self::HiddenExecutor => "you may not view its executors (ACL view_executors)",
             Self::NoRoom => "the other active agents have no room for its replicas",
             Self::Unhealthy => "a replica that must move is not healthy",
-            Self::Updating => "its update is not complete. If it has failed, roll it back",
+            Self::Updating => {
+                "its update is not complete. Keep its agents active, and roll it back if it fails"
+            }
             Self::Reactivated => "somebody else has reactivated the agent",
             Self::OtherDrain => "somebody else has just deactivated another of its agents",
         })

@@ -75,6 +75,24 @@ impl Guard {
         self.settings.can_kill && replicas.any(|task| agents.contains(&*task.agent_id))
     }
 
+    /// The services on the selected agents that are being updated. An update does not count on the
+    /// replicas of a deactivated agent, so it must be awaited before any deactivation.
+    pub fn unfinished_updates(&mut self, reading: &Reading<'_>) -> Vec<String> {
+        let scene = self.observe(reading);
+        let mut obstacles = Vec::new();
+
+        for (key, group) in &scene.groups {
+            let mut replicas = group.live_on(&self.settings.selected).into_iter();
+            if group.wanted.is_some()
+                && replicas.any(|task| reading.updating.contains(&*task.framework_id))
+            {
+                let service = key.describe(&scene.index);
+                obstacles.push(format!("{service}: {}", Hindrance::Updating));
+            }
+        }
+        obstacles
+    }
+
     /// After [`Step::Drain`], the replicas on `agents` are awaited, so the caller must drain them.
     pub fn next_step(
         &mut self,

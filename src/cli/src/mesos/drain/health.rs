@@ -27,6 +27,7 @@ const USUAL_MOVE: Duration = Duration::from_secs(20);
 #[derive(Clone, Copy)]
 enum Awaited<'a> {
     EarlierDrains,
+    Updates,
     DeclaredJobs(&'a AgentIds),
     PossibleJobs(&'a AgentIds),
     NextStep(&'a AgentIds),
@@ -85,6 +86,11 @@ impl Health {
     /// Waits until all tasks are visible, and the replicas that earlier drains have stopped are replaced.
     pub async fn resume(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         self.until(cluster, Awaited::EarlierDrains).await.map(drop)
+    }
+
+    /// Waits until no service on the selected agents is being updated.
+    pub async fn await_updates(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        self.until(cluster, Awaited::Updates).await.map(drop)
     }
 
     /// Waits for jobs and moves replicas, until these agents can be drained.
@@ -222,6 +228,7 @@ impl Health {
         }
 
         let obstacles = match awaited {
+            Awaited::Updates => self.guard.unfinished_updates(&reading),
             Awaited::DeclaredJobs(agents) => self.guard.running_jobs(&reading, agents),
             Awaited::PossibleJobs(agents) => self.guard.unfinished_jobs(&reading, agents),
             Awaited::NextStep(agents) => return self.next_step(cluster, observed, agents).await,

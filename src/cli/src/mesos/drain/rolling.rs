@@ -37,6 +37,7 @@ pub async fn drain(
     drain_group(cluster, command, limit, begun, 0, results).await?;
     health.resume(cluster).await?;
     if !rest.is_empty() {
+        health.await_updates(cluster).await?;
         deactivate(cluster, rest, limit).await?;
     }
     let mut first = begun.len();
