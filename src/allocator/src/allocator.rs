@@ -140,10 +140,6 @@ impl Allocator {
         self.framework_keys.contains_key(id)
     }
 
-    pub fn contains_agent(&self, id: &AgentId) -> bool {
-        self.agent_keys.contains_key(id)
-    }
-
     /// Weights of roles; a role that has none weighs 1. Takes effect at the next allocation.
     pub fn update_weights<'a>(&mut self, weights: impl IntoIterator<Item = (&'a str, f64)>) {
         for (role, weight) in weights {

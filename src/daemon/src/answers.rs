@@ -9,11 +9,6 @@ use libprocess::metrics::Metrics;
 use libprocess::processes::{FileInfo, Files, FilesError, Logging, Readable, Version};
 use proto::mesos::{DurationInfo, Flag, Metric, TimeInfo, VersionInfo};
 
-/// 501 with what is missing.
-pub fn unbuilt(what: &str) -> Response {
-    Response::text(StatusCode::NOT_IMPLEMENTED, format!("{what} is not supported by this build yet"))
-}
-
 /// GET_FLAGS.
 pub fn flags(flags: &BTreeMap<String, String>) -> Vec<Flag> {
     crate::reload::in_force(flags).iter().map(|(name, value)| Flag { name: name.clone(), value: Some(value.clone()) }).collect()

@@ -89,11 +89,6 @@ impl Logging {
     }
 
     /// glog's `v`: 1 also logs `debug`, 2 and more also `trace`.
-    pub fn set_verbosity(&self, v: u32) {
-        self.verbosity.store(v, Ordering::Relaxed);
-    }
-
-    /// The present `v`.
     pub fn verbosity(&self) -> u32 {
         self.verbosity.load(Ordering::Relaxed)
     }
