@@ -3,7 +3,6 @@
 import contextlib
 import multiprocessing
 import os
-import resource
 import statistics
 import time
 
@@ -13,36 +12,46 @@ from harness.load import payloads
 from harness.load.clients import HttpScheduler
 from harness.load.fleet import Fleet
 
-from .masters import AGENTS, MASTERS, ROUNDS, cpu
+from . import sides
+from .comparison import compare
+from .large.figures import Figures
+from .masters import AGENTS, cpu, running
+from .working_day.run import reserve_descriptors
 
 ROLES = int(os.environ.get("BENCH_ROLES", "1000"))
 QUOTA = {"cpus": {"value": 1}, "mem": {"value": 1024}}
 #: Pings would count as the cost of allocation.
 FLAGS = {"registry": "in_memory", "agent_ping_timeout": "15mins"}
-LEAST_RATIO, LONGEST_KILL_MS = 20, 50
-ROWS = ["CPU time of a round", "KILL, 99th percentile", "The same while all agents are offered and declined"]
+#: Each measurement covers whole rounds, and lasts long enough for a 99th percentile.
+MIN_SECONDS = 5
+
+ROUND = "CPU time of a round, ms"
+KILL = "KILL, 99th percentile, ms"
+KILL_WHILE_OFFERING = "KILL while all agents are offered and declined, 99th percentile, ms"
+MIN_RATIOS = {ROUND: 20, KILL: 1, KILL_WHILE_OFFERING: 1}
+MAX_KILL_MS = 50
 
 
 def allocation() -> int:
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-    print(f"{ROLES:,} roles are at their quota on {AGENTS:,} agents with free resources")
-    results = []
-    for name, kind in MASTERS:
-        with contextlib.ExitStack() as cleanup:
-            master = kind(flags=FLAGS).start()
-            cleanup.callback(master.remove)
-            results.append(measure(master, cleanup))
-        print(name)
-        for row, milliseconds in zip(ROWS, results[-1], strict=True):
-            print(f"  {row:55} {milliseconds:9.1f} ms", flush=True)
-    upstream, ours = results
-    print(f"CPU time of a round, upstream/ours: {upstream[0] / ours[0]:.0f}")
-    return int(upstream[0] < LEAST_RATIO * ours[0] or max(ours[1:]) > LONGEST_KILL_MS)
+    reserve_descriptors(2 * AGENTS + ROLES)
+    title = f"{ROLES:,} roles are at their quota on {AGENTS:,} agents with free resources"
+    compared = compare(title, measure_side, MIN_RATIOS)
+
+    misses = compared.missed_ratios()
+    for row in (KILL, KILL_WHILE_OFFERING):
+        misses += compared.missed_maximum(row, MAX_KILL_MS)
+
+    return sides.verdict(misses)
 
 
-def measure(master: Daemon, cleanup: contextlib.ExitStack) -> list[float]:
-    """The ROWS, in milliseconds. Each team holds an offer of its whole quota, and one returns its offer before each round."""
+def measure_side(side: str) -> Figures:
+    kind = sides.master_class(side)
+    with running(kind(flags=FLAGS)) as master, contextlib.ExitStack() as cleanup:
+        return measure(master, cleanup)
+
+
+def measure(master: Daemon, cleanup: contextlib.ExitStack) -> Figures:
+    """Each team holds an offer of its whole quota, and one returns its offer before each round."""
 
     def subscribe(role: str, offers: bool = True) -> HttpScheduler:
         return cleanup.enter_context(contextlib.closing(HttpScheduler(master.address, payloads.framework(role, role), offers)))
@@ -53,14 +62,35 @@ def measure(master: Daemon, cleanup: contextlib.ExitStack) -> list[float]:
     killer, teams = subscribe("web", offers=False), [subscribe(f"team{number}") for number in range(ROLES)]
     cleanup.enter_context(contextlib.closing(Fleet(master.address))).join("agent", AGENTS, [killer.id])
     decline(teams[0], 2)
+
+    costs = decline_rounds(master, teams[0], 1)
+    at_quota = kill_latencies(master, killer, teams[0], 1)
+    offering = kill_latencies(master, killer, subscribe("unlimited"), AGENTS)
+
+    return {
+        ROUND: statistics.median(costs),
+        KILL: percentile_99(at_quota),
+        KILL_WHILE_OFFERING: percentile_99(offering),
+        "The slowest of those KILLs, ms": max(offering),
+        "Number of those KILLs": len(offering),
+    }
+
+
+def percentile_99(values: list[float]) -> float:
+    return sorted(values)[len(values) * 99 // 100]
+
+
+def decline_rounds(master: Daemon, scheduler: HttpScheduler, offers: int) -> list[float]:
+    """Declines so many offers in each round. Returns the master's CPU milliseconds by round."""
     costs = []
-    for _ in range(ROUNDS):
+    deadline = time.monotonic() + MIN_SECONDS
+
+    while time.monotonic() < deadline:
         before = cpu(master)
-        decline(teams[0], 1)
-        costs.append(cpu(master) - before)
-    at_quota = kill_latency(killer, teams[0], ROUNDS)
-    offering = kill_latency(killer, subscribe("unlimited"), ROUNDS * AGENTS)
-    return [1000 * seconds for seconds in (statistics.median(costs), at_quota, offering)]
+        decline(scheduler, offers)
+        costs.append((cpu(master) - before) * 1000)
+
+    return costs
 
 
 def decline(scheduler: HttpScheduler, count: int) -> None:
@@ -71,17 +101,19 @@ def decline(scheduler: HttpScheduler, count: int) -> None:
             count -= len(offers)
 
 
-def kill_latency(killer: HttpScheduler, decliner: HttpScheduler, offers: int) -> float:
-    """The 99th percentile of KILLs that follow each other after 5 ms, while another scheduler declines so many offers."""
+def kill_latencies(master: Daemon, killer: HttpScheduler, decliner: HttpScheduler,
+                   offers: int) -> list[float]:
+    """Milliseconds of KILLs that are 5 ms apart, while `decliner` runs `decline_rounds`."""
     waits: list[float] = []
     # Parsing large offers in this process would delay the measurement.
-    declining = multiprocessing.get_context("fork").Process(target=decline, args=(decliner, offers))
+    declining = multiprocessing.get_context("fork").Process(
+        target=decline_rounds, args=(master, decliner, offers))
     declining.start()
     while declining.is_alive():
         call = killer.encode("KILL", kill={"task_id": {"value": payloads.task_id(payloads.agent_id("agent", len(waits) % AGENTS), 0)}})
         began = time.perf_counter()
         killer.send(call)
-        waits.append(time.perf_counter() - began)
+        waits.append((time.perf_counter() - began) * 1000)
         time.sleep(0.005)
     assert declining.exitcode == 0, "the declining scheduler failed"
-    return sorted(waits)[len(waits) * 99 // 100]
+    return waits

@@ -7,9 +7,10 @@ import threading
 from collections.abc import Iterator
 
 from harness import http, zookeeper
-from harness.cluster import Daemon, start_master
+from harness.cluster import Daemon
 from harness.waiting import eventually
 
+from .. import sides
 from ..working_day import security
 from ..working_day.workload import Json
 from .generator import PATIENCE
@@ -61,7 +62,7 @@ def wait_until_drained(master: Daemon) -> None:
 
 @contextlib.contextmanager
 def single_master(target: str, **flags: str) -> Iterator[Daemon]:
-    master = start_master(target, **flags)
+    master = sides.master_class(target)(flags={"registry": "in_memory"} | flags).start()
     try:
         yield master
     finally:
@@ -95,7 +96,7 @@ def quorum(target: str, secured: security.Security | None = None) -> Iterator[Qu
     with contextlib.ExitStack() as cleanup:
         server = zookeeper.ZooKeeper()
         masters: list[Daemon] = []
-        kind = zookeeper.GenuineMaster if target == "upstream" else zookeeper.ElectedMaster
+        kind = sides.master_class(target, zookeeper.MASTERS)
         cleanup.callback(server.remove)
         client = cleanup.enter_context(zookeeper.closing(server.start().client()))
         for count in (1, 2, 3):

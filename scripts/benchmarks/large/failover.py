@@ -6,15 +6,18 @@ from collections.abc import Iterator
 from harness import http
 from harness.cluster import Daemon, scratch
 
+from .. import sides
+from ..comparison import compare
 from ..masters import cpu
 from ..working_day.security import Security
 from .cluster import Quorum, descriptors, metrics, peak_megabytes, quorum, verify
-from .figures import Figures, compare, print_figures, repeat
+from .figures import Figures
 from .generator import Generator, Size, generator
 
 SECONDS = "Until the last agent is reregistered, s"
 MASTER_CPU = "CPU time of the successor, s"
 MEMORY = "Peak memory of the successor, MB"
+MIN_RATIOS = dict.fromkeys((SECONDS, MASTER_CPU, MEMORY), 1)
 METHOD = """
 Three masters with a replicated log on disk; the leader is killed. The clock starts when ZooKeeper expires its session. The time includes
 the recovery of the log and the registry, new connections, and the agents' default backoff: the first attempt comes after up to 1 s, and
@@ -70,15 +73,18 @@ def tls() -> Iterator[Security]:
 
 def failover() -> int:
     size = Size.from_environment(default_frameworks=1)
-    compare(f"Failover of {size}", lambda target: measure(target, size), costs=(SECONDS, MASTER_CPU, MEMORY))
+    compared = compare(f"Failover of {size}", lambda side: measure(side, size), MIN_RATIOS)
+
     print(METHOD)
-    return 0
+    return sides.verdict(compared.missed_ratios())
 
 
 def failover_secure() -> int:
     size = Size.from_environment(default_frameworks=1)
     with tls() as secured:
-        results = repeat({"ours": lambda: measure("ours", size, secured)})
-    print_figures(f"Failover with TLS, CRAM-MD5 and ACLs of {size}", results)
-    print(METHOD, "Certificates are verified in both directions. The masters have an RSA-2048 key, and the agents a P-256 key.", sep="\n")
-    return 0
+        compared = compare(f"Failover with TLS, CRAM-MD5 and ACLs of {size}",
+                           lambda side: measure(side, size, secured), MIN_RATIOS)
+
+    print(METHOD)
+    print("Certificates are verified in both directions. The agents have a P-256 key.")
+    return sides.verdict(compared.missed_ratios())

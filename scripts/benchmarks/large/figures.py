@@ -1,6 +1,4 @@
 """Repeats a measurement, and prints the medians with all values."""
-import functools
-import os
 import pathlib
 import statistics
 import sys
@@ -11,14 +9,6 @@ from ..working_day.tables import print_table
 
 Figures = dict[str, float]  # by row
 Rounds = list[Figures]
-
-NAMES = {"upstream": "1.11.0", "ours": "ours"}
-
-
-def targets() -> list[str]:
-    chosen = os.environ.get("BENCH_MASTERS", "upstream,ours").split(",")
-    assert set(chosen) <= set(NAMES), f"BENCH_MASTERS may list {' and '.join(NAMES)}"
-    return [target for target in NAMES if target in chosen]
 
 
 def tcp_memory_shortages() -> int:
@@ -59,15 +49,3 @@ def print_figures(title: str, results: dict[str, Rounds], last_column: str = "",
     rows = next(iter(results.values()))[0]
     lines = [[row, *(cell(rounds, row) for rounds in results.values()), *([compared.get(row, "")] if compared else [])] for row in rows]
     print_table(title, ["", *results, *([last_column] if compared else [])], lines)
-
-
-def compare(title: str, measure: Callable[[str], Figures], costs: tuple[str, ...], rates: tuple[str, ...] = ()) -> dict[str, Rounds]:
-    """Measures both masters. A ratio above 1 means that ours is better."""
-    results = repeat({NAMES[target]: functools.partial(measure, target) for target in targets()})
-    ratios = {}
-    if len(results) == 2:
-        theirs, ours = results.values()
-        ratios = {row: f"{median(theirs, row) / median(ours, row):.1f}" for row in costs}
-        ratios |= {row: f"{median(ours, row) / median(theirs, row):.1f}" for row in rates}
-    print_figures(title, results, "times better", ratios)
-    return results

@@ -2,10 +2,12 @@
 import os
 from collections.abc import Callable
 
+from .. import sides
+from ..comparison import compare
 from ..masters import cpu
 from ..working_day.workload import Json
 from .cluster import descriptors, peak_megabytes, single_master, verify, wait_until_drained
-from .figures import Figures, compare, median
+from .figures import Figures, median
 from .generator import IN_FLIGHT, UNLIMITED, Size, generator
 
 # An ACCEPT uses the offer of one agent, so the default of 1 s would limit 6,000 agents to about 6,000 tasks a second.
@@ -53,8 +55,11 @@ def measure(target: str, size: Size, seconds: float) -> Figures:
 
 def saturation() -> int:
     size, seconds = Size.from_environment(default_frameworks=50), float(os.environ.get("BENCH_SECONDS", "20"))
-    results = compare(f"Launches on {size}", lambda target: measure(target, size, seconds), costs=(MASTER_CPU, MEMORY), rates=(RATE,))
+    compared = compare(f"Launches on {size}", lambda side: measure(side, size, seconds),
+                       dict.fromkeys((RATE, MASTER_CPU, MEMORY), 1), rates=(RATE,))
     print(METHOD)
-    starved = [name for name, rounds in results.items() if median(rounds, WITHOUT_OFFER) > MOST_WITHOUT_OFFER]
-    assert not starved, f"the supply of offers limited the rate of {' and '.join(starved)}: use more agents"
-    return 0
+
+    starved = [f"the supply of offers limited the rate of {sides.name(side)}: use more agents"
+               for side, rounds in compared.results.items()
+               if median(rounds, WITHOUT_OFFER) > MOST_WITHOUT_OFFER]
+    return sides.verdict(compared.missed_ratios() + starved)

@@ -120,6 +120,13 @@ class Network:
             self.traffic.note(name, len(head) + len(body))
             receiver(Message(name, head, body))
 
+    def tls_parameters(self) -> set[tuple[str, str]]:
+        """The protocols and ciphers of the open connections, in both directions."""
+        ends: list[Link | asyncio.StreamWriter] = [*self.links, *self.writers]
+        transports = [end.transport for end in ends if not end.transport.is_closing()]
+        sessions = [transport.get_extra_info("ssl_object") for transport in transports]
+        return {(session.version(), session.cipher()[0]) for session in sessions}
+
     def close(self) -> None:
         for job in self.jobs:
             job.cancel()

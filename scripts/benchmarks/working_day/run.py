@@ -71,6 +71,10 @@ class Day:
                 agent.register("ReregisterSlaveMessage")
             await self._wait_for_registrations(self.workload.agents)
 
+        if self.workload.secure:
+            found = self.network.tls_parameters()
+            assert found == {(security.PROTOCOL, security.CIPHER)}, f"the agents negotiated {found}"
+
     async def _subscribe(self) -> None:
         for scheduler in self.schedulers:
             await asyncio.wait_for(scheduler.subscribe(), STALL_SECONDS)
@@ -178,7 +182,7 @@ def run_day(kind: type[Master], workload: Workload) -> Result:
     assert workload.agents > 0 and workload.agents % BATCHES == 0, f"the number of agents must be a positive multiple of {BATCHES}"
     # Each agent has two connections.
     reserve_descriptors(workload.agents * 2)
-    master = kind(flags={"registry": "in_memory"} | ({} if workload.pings else {"agent_ping_timeout": "15mins"}))
+    master = kind(flags={"registry": "in_memory"})
     try:
         if workload.secure:
             secured = security.Security(master.directory)

@@ -4,9 +4,13 @@ from collections.abc import Sequence
 from .workload import MEMORY
 
 
+def unit(row: str) -> str:
+    return "KB" if row == MEMORY else "ms"
+
+
 def amount(row: str, value: float) -> str:
     """A cost with the unit of its row."""
-    return f"{figure(value)} {'KB' if row == MEMORY else 'ms'}"
+    return f"{figure(value)} {unit(row)}"
 
 
 def figure(value: float) -> str:

@@ -45,7 +45,6 @@ class Workload:
     api: Literal["json", "protobuf", "v0"] = "json"
     frameworks: int = 1
     secure: bool = False
-    pings: bool = True
 
 
 def framework(number: int, principal: str | None) -> Json:
