@@ -12,7 +12,7 @@ pub fn meta(work_dir: &str) -> String {
 
 /// `slaves/<sid>` under `root`, which is the work directory or its meta directory.
 pub fn slave(root: &str, slave: &SlaveId) -> String {
-    format!("{root}/slaves/{slave}")
+    [root, "/slaves/", slave.as_str()].concat()
 }
 
 /// The link to the newest agent life.
@@ -22,17 +22,18 @@ pub fn latest_slave(root: &str) -> String {
 
 /// A framework's directory.
 pub fn framework(root: &str, slave_id: &SlaveId, framework: &FrameworkId) -> String {
-    format!("{}/frameworks/{framework}", slave(root, slave_id))
+    [&slave(root, slave_id), "/frameworks/", framework.as_str()].concat()
 }
 
 /// An executor's directory.
 pub fn executor(root: &str, slave_id: &SlaveId, framework_id: &FrameworkId, executor: &ExecutorId) -> String {
-    format!("{}/executors/{executor}", framework(root, slave_id, framework_id))
+    [&framework(root, slave_id, framework_id), "/executors/", executor.as_str()].concat()
 }
 
 /// One run of an executor; under the work directory this is the sandbox.
 pub fn run(root: &str, run: &RunPath) -> String {
-    format!("{}/runs/{}", executor(root, &run.slave, &run.framework, &run.executor), run.container)
+    let executor = executor(root, &run.slave, &run.framework, &run.executor);
+    [&executor, "/runs/", run.container.as_str()].concat()
 }
 
 /// The link to the newest run of an executor.

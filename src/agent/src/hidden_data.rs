@@ -79,17 +79,18 @@ impl Places {
         (!rest.as_os_str().is_empty()).then_some((sandbox, rest))
     }
 
-    /// Including those of earlier agent IDs.
-    fn all_sandboxes(&self) -> Vec<PathBuf> {
-        let mut found = vec![PathBuf::new()];
-        for level in ["", "frameworks", "executors", "runs"] {
-            for parent in std::mem::take(&mut found) {
-                let parent = parent.join(level);
-                let names = directories(&self.sandboxes.join(&parent));
-                found.extend(names.iter().map(|name| parent.join(name)));
-            }
-        }
-        found
+    /// Including those of earlier agent IDs. Lazy, because a list of all would take megabytes.
+    fn all_sandboxes(&self) -> impl Iterator<Item = PathBuf> {
+        self.directories_in(PathBuf::new())
+            .flat_map(|agent| self.directories_in(agent.join("frameworks")))
+            .flat_map(|framework| self.directories_in(framework.join("executors")))
+            .flat_map(|executor| self.directories_in(executor.join("runs")))
+    }
+
+    /// `parent` and the results are relative to the directory of all sandboxes.
+    fn directories_in(&self, parent: PathBuf) -> impl Iterator<Item = PathBuf> {
+        let names = directories(&self.sandboxes.join(&parent));
+        names.into_iter().map(move |name| parent.join(name))
     }
 
     fn may_be_running(&self, sandbox: &Path) -> bool {

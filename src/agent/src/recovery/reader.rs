@@ -179,12 +179,15 @@ impl Reader {
     /// The directory beside a link `latest` that it stands for, if that is there. After a move of the work directory
     /// the link is made anew.
     pub fn latest(&self, link: &Path) -> Option<String> {
-        let name = std::fs::read_link(link)
-            .ok()?
-            .file_name()?
-            .to_str()?
-            .to_owned();
+        let target = std::fs::read_link(link).ok()?;
+        let name = target.file_name()?.to_str()?.to_owned();
         let directory = link.with_file_name(&name);
+
+        // The usual case. Resolving both paths takes a system call for each of their components.
+        if target == directory {
+            return directory.exists().then_some(name);
+        }
+
         if Some(directory.canonicalize().ok()?) != link.canonicalize().ok() {
             self.repair(link, || storage::point(link, &directory));
         }

@@ -50,22 +50,40 @@ impl Settings {
         let sandboxes = PathBuf::from(paths::slave(&self.work_dir, agent));
         let checkpoints = PathBuf::from(paths::slave(&paths::meta(&self.work_dir), agent));
 
-        let frameworks = directories(&sandboxes.join("frameworks")).into_iter();
-        let mut level = Vec::from_iter(frameworks.map(|id| Path::new("frameworks").join(id)));
-        for name in ["executors", "runs"] {
-            for parent in std::mem::take(&mut level) {
-                let directory = parent.join(name);
-                let ids = directories(&sandboxes.join(&directory));
-                if ids.is_empty() && is_missing(&checkpoints.join(&parent)) {
-                    found.empty.push(sandboxes.join(&directory));
-                }
-                level.extend(ids.iter().map(|id| directory.join(id)));
+        for id in directories(&sandboxes.join("frameworks")) {
+            let framework = Path::new("frameworks").join(id);
+            found.search(
+                &sandboxes.join(&framework),
+                &checkpoints.join(&framework),
+                &["executors", "runs"],
+            );
+        }
+        found
+    }
+}
+
+impl Found {
+    /// Compares `path` with its `counterpart` among the checkpoints. `levels` lead from both to
+    /// the runs. The search is depth first, so that it keeps no path of an ordinary sandbox.
+    fn search(&mut self, path: &Path, counterpart: &Path, levels: &[&str]) {
+        let Some((level, deeper)) = levels.split_first() else {
+            if is_missing(counterpart) {
+                self.sandboxes.insert(path.to_owned());
             }
+            return;
+        };
+
+        let directory = path.join(level);
+        let ids = directories(&directory);
+        if ids.is_empty() && is_missing(counterpart) {
+            self.empty.push(directory);
+            return;
         }
 
-        level.retain(|run| is_missing(&checkpoints.join(run)));
-        found.sandboxes = level.iter().map(|run| sandboxes.join(run)).collect();
-        found
+        let checkpoints = counterpart.join(level);
+        for id in ids {
+            self.search(&directory.join(&id), &checkpoints.join(&id), deeper);
+        }
     }
 }
 

@@ -16,6 +16,9 @@ use bytes::Bytes;
 pub use launch::durable::sync_name;
 use prost::{Message, Name};
 
+/// Most checkpoints are smaller.
+const USUAL_BYTES: usize = 4096;
+
 /// Writes a file whole, with mode 0600, creating directories on the way.
 pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     replace(path, content, |_| Ok(()))
@@ -85,12 +88,7 @@ pub enum ReadError {
 
 /// The content of a file, unless it contradicts its checksum; `None` if there is no file.
 pub fn read_sealed(path: &Path) -> Result<Option<Bytes>, ReadError> {
-    let mut file = match File::open(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        file => file?,
-    };
-    let mut content = Vec::new();
-    file.read_to_end(&mut content)?;
+    let Some((file, content)) = open_and_read(path)? else { return Ok(None) };
     if seal::is_broken(&file, &content) {
         let why = if content.is_empty() { "it is empty" } else { "its checksum does not match" };
         return Err(ReadError::Damaged(why.to_owned()));
@@ -158,11 +156,21 @@ pub fn read_number(path: &Path) -> Result<Option<i32>, ReadError> {
 }
 
 fn read(path: &Path) -> Result<Option<Bytes>, ReadError> {
-    match std::fs::read(path) {
-        Ok(content) => Ok(Some(content.into())),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error.into()),
-    }
+    Ok(open_and_read(path)?.map(|(_, content)| content.into()))
+}
+
+/// `None` if there is no file.
+fn open_and_read(path: &Path) -> io::Result<Option<(File, Vec<u8>)>> {
+    let file = match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        file => file?,
+    };
+
+    // Without `take`, two more system calls ask for the file's size and position. A restart reads
+    // three small checkpoints for each old sandbox.
+    let mut content = Vec::with_capacity(USUAL_BYTES);
+    (&file).take(u64::MAX).read_to_end(&mut content)?;
+    Ok(Some((file, content)))
 }
 
 /// The first message of some content, and what follows it.
