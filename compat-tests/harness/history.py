@@ -1,8 +1,10 @@
 """Gives a stopped agent a long history, by copying the files of one ended executor."""
 
+import contextlib
 import os
 import pathlib
 import uuid
+from collections.abc import Iterator
 
 from .waiting import eventually
 
@@ -38,3 +40,18 @@ def copy_model(work_dir: pathlib.Path, count: int) -> list[str]:
                 with open(copy, "wb") as file:
                     file.write(content.replace(MODEL.encode(), name.encode()).replace(run.name.encode(), container.encode()))
     return names
+
+
+@contextlib.contextmanager
+def stalled(file: pathlib.Path) -> Iterator[None]:
+    """Blocks the reader of a file until the block ends, like a slow disk. There must be one."""
+    saved = file.rename(file.with_name("saved"))
+    os.mkfifo(file)
+    try:
+        yield
+        pipe = eventually(lambda: os.open(file, os.O_WRONLY | os.O_NONBLOCK), 60, "a reader waits")
+    finally:
+        saved.replace(file)
+
+    with open(pipe, "wb") as writer:
+        writer.write(file.read_bytes())

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from harness import http
+from harness import history, http
 from harness.batch import Batch
 from harness.own_cluster import OwnCluster
 from harness.privileges import MOUNTS, needs
@@ -70,6 +70,15 @@ def test_the_delay_counts_from_the_executors_end_or_from_the_start_that_finds_it
 
     site.restart_agent(**FULL_DISK)
     site.until_empty()
+
+
+def test_reregistration_and_launches_do_not_wait_for_the_search(site):
+    (stray,) = site.run("stray")
+    site.stop_agent()
+
+    with history.stalled(record(stray)):
+        site.restart_agent()
+        site.run("next")
 
 
 def test_one_of_an_earlier_release_is_reported_and_collected_only_with_the_flag(site):
