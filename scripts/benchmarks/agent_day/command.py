@@ -13,7 +13,7 @@ from harness.cluster import REPOSITORY, scratch
 from ..large.figures import Rounds, cell, figure, median
 from ..masters import ROUNDS
 from ..working_day.tables import print_table
-from . import image, pulls, rows
+from . import image, neighbors, pulls, rows, sandboxes
 
 SIDES = {"upstream": "1.11.0", "docker": "Docker", "ours": "ours"}
 AGENTS = ("upstream", "ours")
@@ -25,7 +25,7 @@ GROUPS = {
     "slow_link": (f"A shared link over which the image needs three timeouts, and up to {pulls.ATTEMPTS} launches", AGENTS),
     "neighbors": ("A short task beside others", AGENTS),
     "checks": ("One check, as CPU time in the container", ("ours",)),
-    "sandboxes": (f"A restart with {rows.SANDBOXES:,} old sandboxes", AGENTS),
+    "sandboxes": (f"A restart with {sandboxes.SANDBOXES:,} old sandboxes", AGENTS),
 }
 #: A row, the side that our figure is divided by, and the limit.
 LIMITS = [
@@ -36,10 +36,10 @@ LIMITS = [
     (pulls.BUSY_TINY, "upstream", 1.0),
     (pulls.FAILED, None, pulls.ATTEMPTS - 1),
     (pulls.TRANSFERRED, None, 1.1),
-    (rows.GROWTH, None, 1.5),
+    (neighbors.OWN_GROWTH, None, 1.5),
     (rows.CHECK_RATIO, None, 3),
-    (rows.MORE_CPU, None, 1000),
-    (rows.MORE_HEAP, None, 40),
+    (sandboxes.MORE_CPU, None, 1000),
+    (sandboxes.MORE_HEAP, None, 40),
 ]
 
 
@@ -74,6 +74,8 @@ def report(title: str, results: dict[str, Rounds]) -> bool:
             relative = f" times that of {SIDES[other]}" if other else ""
             print(f"{'ok' if value <= limit else 'MISSED'}: {row}: {figure(value)}{relative} (limit {limit})")
             is_within &= value <= limit
+        elif row in names:
+            print(f"not checked: {row}: BENCH_SIDES lacks a side that the limit needs")
     print(flush=True)
     return is_within
 

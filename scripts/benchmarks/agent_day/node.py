@@ -56,13 +56,14 @@ class Node:
         """A number from /proc/PID/status, by default the agent's."""
         return int(pathlib.Path(f"/proc/{pid or self.agent.process.pid}/status").read_text().partition(f"\n{field}:")[2].split()[0])
 
-    def settle(self, step: float = 0.3) -> None:
-        """Waits until the agent is nearly idle, for at most 60 steps."""
+    def settle(self, step: float = 0.3) -> bool:
+        """Waits for at most 60 steps. Returns whether the agent is nearly idle."""
         for _ in range(60):
             before = self.cpu()
             time.sleep(step)
             if self.cpu() - before < 15 * step:
-                return
+                return True
+        return False
 
     def launch(self, names: list[str], command: str, **more: Any) -> None:
         def operations(offer: Json) -> list[Json]:
@@ -118,9 +119,14 @@ class Node:
             used.append(self.cpu() - before)
         return statistics.median(used), statistics.median(wall)
 
-    def restart(self) -> None:
+    def restart(self) -> float:
+        """Returns the ms from the start of the process until it has reregistered."""
         self.agent.stop()
+        started = time.monotonic()
         self.agent.start(wait=False)
         with open(self.agent.directory / "stderr", "rb") as log:
             self.agent.until(lambda: b"Re-registered with master" in log.read(), 300, "has reregistered")
+        wall = (time.monotonic() - started) * 1000
+
         self.settle()
+        return wall

@@ -13,24 +13,21 @@ import threading
 import time
 from collections.abc import Iterator
 
-from harness import dockerd, history, http, images
+from harness import dockerd, http, images
 from harness.batch import Json
 from harness.cluster import SCRATCH
 from harness.waiting import eventually
 
 from ..large.figures import Figures, Rounds
-from ..masters import ROUNDS
-from . import image, kernel, pulls
+from . import image, pulls
+from .neighbors import neighbors
 from .node import LARGE, SMALL, Node
+from .sandboxes import sandboxes
 
 SERVICES = int(os.environ.get("BENCH_SERVICES", "100"))
-FEW, MANY = map(int, os.environ.get("BENCH_NEIGHBORS", "50,500").split(","))
-SANDBOXES = int(os.environ.get("BENCH_SANDBOXES", "20000"))
 
 COLD, WARM, WARM_SMALL = "Cold start, large image, wall ms", "Warm start, large image, wall ms", "Warm start, busybox, wall ms"
-GROWTH = "Growth without the copy of the mount table"
 CHECK_RATIO = "HTTP check / TCP check"
-MORE_CPU, MORE_HEAP = "Added by the old sandboxes, ms", "Added by the old sandboxes, heap MB"
 
 
 class Service:
@@ -113,26 +110,6 @@ def docker_starts(registry: str, directory: pathlib.Path) -> Rounds:
     return [{COLD: cold, WARM: large, WARM_SMALL: small}]
 
 
-def neighbors(node: Node) -> Rounds:
-    def measure() -> tuple[float, float, float]:
-        return node.short(SMALL, 5)[0], kernel.copy_of_mount_table(), kernel.propagation(node.agent.work_dir)
-
-    node.start(FEW, container=SMALL)
-    beside_few = [measure() for _ in range(ROUNDS)]
-    for running in range(FEW, MANY, 50):
-        node.start(min(50, MANY - running), container=SMALL)
-    rounds = []
-    for few in beside_few:
-        many = measure()
-        figures: Figures = {}
-        for count, costs in (FEW, few), (MANY, many):
-            rows = "short task", "the kernel's copy of the mount table", "the kernel's propagation of a mount"
-            figures |= {f"Beside {count}: {row}, ms": cost for row, cost in zip(rows, costs, strict=True)}
-        growth = [(many[0] - sum(many[1:end])) / (few[0] - sum(few[1:end])) for end in (1, 2, 3)]
-        rounds.append(figures | dict(zip(("Growth", GROWTH, "Growth without copy and propagation"), growth, strict=True)))
-    return rounds
-
-
 def checks(node: Node) -> Rounds:
     service, figures = Service(), {}
     # A path with a dot segment is left to curl.
@@ -145,28 +122,6 @@ def checks(node: Node) -> Rounds:
         figures[f"{row}: the executor's heap, KB"] = node.status("RssAnon", int(executor))
         node.kill([name])
     return [figures | {CHECK_RATIO: figures["HTTP check, ms"] / figures["TCP check, ms"]}]
-
-
-def sandboxes(node: Node) -> Rounds:
-    def restart() -> tuple[float, float]:
-        node.restart()
-        node.running(live)
-        return node.cpu(), node.status("RssAnon") / 1024
-
-    live = node.start(1)
-    node.launch([history.MODEL], "true")
-    node.batch.finish([history.MODEL])
-    history.ended_run(node.agent.work_dir, history.MODEL)
-    without = [restart() for _ in range(ROUNDS)]
-    node.agent.stop()
-    history.copy_model(node.agent.work_dir, SANDBOXES)
-    rounds = []
-    for base_cpu, base_heap in without:
-        used, heap = restart()
-        rounds.append({"Restart, ms": used, "Heap, MB": heap, MORE_CPU: used - base_cpu, MORE_HEAP: heap - base_heap})
-    metrics = http.get_json(node.agent.address, "/metrics/snapshot")
-    assert not metrics["slave/recovery_errors"] and metrics["gc/path_removals_pending"] >= 3 * SANDBOXES, "the copies were not recovered"
-    return rounds
 
 
 def main(group: str, side: str, layers: str, scratch: str) -> Rounds:
