@@ -32,6 +32,7 @@ pub mod state;
 pub mod time;
 pub mod validation;
 
+mod agent_index;
 mod agents;
 mod authorization;
 mod calls;

@@ -15,7 +15,7 @@ use crate::delays::Delays;
 use crate::effect::{Effect, OperatorEvent, Response, Sender};
 use crate::event::Event;
 use crate::frameworks::FrameworkMessage;
-use crate::ids::{AgentId, ConnectionId, FrameworkId, ObserverId, OfferId, Pid, Principal, RequestId, TaskId, Ticket};
+use crate::ids::{AgentId, ConnectionId, FrameworkId, ObserverId, OfferId, Pid, Principal, RequestId, Ticket};
 use crate::launches::Launches;
 use crate::limiter::Limiter;
 use crate::offers::HoldOffers;
@@ -72,7 +72,7 @@ pub struct Master {
     pub(crate) framework_pids: BTreeMap<Pid, FrameworkId>,
     pub(crate) connections: BTreeMap<ConnectionId, FrameworkId>,
     /// Tasks that became unreachable with an agent, to be forgotten when it returns or is pruned.
-    pub(crate) unreachable_tasks: BTreeMap<AgentId, BTreeMap<FrameworkId, BTreeSet<TaskId>>>,
+    pub(crate) unreachable_tasks: crate::tasks::UnreachableTasks,
     /// What operators decided about agents that are not registered now.
     pub(crate) decisions: BTreeMap<AgentId, crate::agents::Decision>,
     pub(crate) permission_requests: crate::permissions::PermissionRequests,
@@ -122,7 +122,7 @@ impl Master {
             agent_pids: BTreeMap::new(),
             framework_pids: BTreeMap::new(),
             connections: BTreeMap::new(),
-            unreachable_tasks: BTreeMap::new(),
+            unreachable_tasks: Default::default(),
             decisions: BTreeMap::new(),
             waiting: Waiting::default(),
             hooks: Default::default(),

@@ -172,7 +172,7 @@ impl Master {
 
     /// What became unreachable with the agent and did not come back with it is forgotten.
     pub(super) fn forget_unreachable_tasks(&mut self, id: &AgentId) {
-        for (framework, tasks) in self.unreachable_tasks.remove(id).unwrap_or_default() {
+        for (framework, tasks) in self.unreachable_tasks.take_agent(id) {
             let Some(framework) = self.framework_mut(&framework) else { continue };
             for task in tasks {
                 framework.unreachable_tasks.remove(&task);

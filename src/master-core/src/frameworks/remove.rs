@@ -52,7 +52,7 @@ impl Master {
             self.send(&pid, shutdown.clone());
         }
         self.end_tasks(id);
-        for (agent, decisions) in self.launches.remove_framework(id) {
+        for (agent, decisions) in self.launches.remove_framework(&self.state, id) {
             self.apply_decisions(&agent, decisions);
         }
         let Some(framework) = self.framework_mut(id) else { return };
@@ -82,10 +82,7 @@ impl Master {
 
     fn complete(&mut self, framework: Arc<crate::state::Framework>) {
         let id = framework.id.clone();
-        for tasks in self.unreachable_tasks.values_mut() {
-            tasks.remove(&id);
-        }
-        self.unreachable_tasks.retain(|_, frameworks| !frameworks.is_empty());
+        self.unreachable_tasks.remove_framework(&id);
         if let Some(principal) = &framework.info.principal {
             // As upstream: what was counted for frameworks of the HTTP API stays, as long as there are not too many.
             let counted = matches!(framework.connection, Connection::Pid(_)) || self.state.counters.principals.len() > MAX_PRINCIPALS;

@@ -32,6 +32,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use proto::mesos::{ExecutorInfo, KillPolicy, TaskState};
 
 use crate::Resources;
+use crate::agent_index::AgentIndex;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use crate::state::{BoundedMap, State, Task};
 
@@ -132,10 +133,20 @@ struct AgentRecord {
     questioned: BTreeSet<LaunchId>,
 }
 
+impl AgentRecord {
+    /// The framework of each launch and run.
+    fn frameworks(&self) -> impl Iterator<Item = &FrameworkId> {
+        let of_tasks = self.tasks.keys().map(|launch| &launch.key.0);
+        of_tasks.chain(self.executors.keys().map(|key| &key.0))
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Launches {
     latest: Generation,
     agents: BTreeMap<AgentId, AgentRecord>,
+    /// The records of agents that are not registered. A teardown must not visit all of them.
+    absent: AgentIndex,
     /// The latest ends of tasks that were not listed. The others are in their framework's completed tasks.
     unlisted_ends: VecDeque<ends::End>,
     removed_frameworks: BoundedMap<FrameworkId, ()>,
@@ -146,6 +157,7 @@ impl Default for Launches {
         Self {
             latest: Generation::REPORTED,
             agents: BTreeMap::new(),
+            absent: AgentIndex::default(),
             unlisted_ends: VecDeque::new(),
             removed_frameworks: BoundedMap::new(MAX_REMOVED_FRAMEWORKS),
         }
@@ -175,6 +187,20 @@ impl Launches {
 
     fn agent_mut(&mut self, agent: &AgentId) -> &mut AgentRecord {
         self.agents.entry(agent.clone()).or_default()
+    }
+
+    fn add_absent(&mut self, agent: &AgentId) {
+        let record = self.agents.get(agent);
+        for framework in record.into_iter().flat_map(AgentRecord::frameworks) {
+            self.absent.insert(framework, agent);
+        }
+    }
+
+    fn remove_absent(&mut self, agent: &AgentId) {
+        let record = self.agents.get(agent);
+        for framework in record.into_iter().flat_map(AgentRecord::frameworks) {
+            self.absent.remove(framework, agent);
+        }
     }
 
     fn state_of(&self, agent: &AgentId, launch: &LaunchId) -> Option<&LaunchState> {
@@ -266,6 +292,20 @@ impl Launches {
                     return Err(format!("executor {executor} on agent {id} is {run:?}"));
                 }
             }
+        }
+        self.check_absent(state)
+    }
+
+    fn check_absent(&self, state: &State) -> Result<(), String> {
+        let mut expected = AgentIndex::default();
+        for (id, record) in &self.agents {
+            if !state.agents.contains_key(id) {
+                record.frameworks().for_each(|one| expected.insert(one, id));
+            }
+        }
+
+        if self.absent != expected {
+            return Err(format!("absent are {expected:?}, not {:?}", self.absent));
         }
         Ok(())
     }

@@ -114,6 +114,7 @@ impl Launches {
         let launch = if is_listed {
             LaunchId::of(task)
         } else {
+            self.absent.insert(&task.framework_id, &task.agent_id);
             LaunchId::reported(key_of(task))
         };
         let tasks = &mut self.agent_mut(&task.agent_id).tasks;
@@ -170,33 +171,44 @@ impl Launches {
                 record.tasks.insert(launch, LaunchState::Away(orders));
             }
         }
+        self.add_absent(agent);
         self.remove_if_empty(agent);
         decisions
     }
 
     /// The agent was removed, for example for maintenance. If it has missed its shutdown, it can still return with its tasks.
     pub(crate) fn keep_only_orders(&mut self, agent: &AgentId) {
+        self.remove_absent(agent);
         if let Some(record) = self.agents.get_mut(agent) {
             record.executors.retain(|_, run| run.must_end);
         }
+        self.add_absent(agent);
         self.remove_if_empty(agent);
     }
 
     /// The agent is gone, or has been away for longer than the master remembers.
     pub(crate) fn forget_agent(&mut self, agent: &AgentId) {
+        self.remove_absent(agent);
         self.agents.remove(agent);
     }
 
     /// The shutdown of the whole framework replaces all its other orders.
     pub(crate) fn remove_framework(
         &mut self,
+        state: &State,
         framework: &FrameworkId,
     ) -> Vec<(AgentId, Vec<Decision>)> {
         self.removed_frameworks.set(framework.clone(), ());
         let first_launch = LaunchId::reported((framework.clone(), TaskId::from("")));
         let first_executor = (framework.clone(), ExecutorId::from(""));
+
+        let absent = self.absent.take(framework);
         let mut launches = Vec::new();
-        for (agent, record) in &mut self.agents {
+        for agent in state.agents.keys().chain(&absent) {
+            let Some(record) = self.agents.get_mut(agent) else {
+                continue;
+            };
+
             let later = record
                 .tasks
                 .range(&first_launch..)

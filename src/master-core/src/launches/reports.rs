@@ -198,6 +198,8 @@ impl Launches {
         tasks: &[Arc<Task>],
         refused: &[Arc<Task>],
     ) -> Vec<Decision> {
+        self.remove_absent(&agent.id);
+
         let launches = self
             .agents
             .get_mut(&agent.id)

@@ -75,7 +75,7 @@ impl Master {
     }
 
     fn end_unreachable_tasks(&mut self, id: &AgentId) {
-        for (framework_id, tasks) in self.unreachable_tasks.remove(id).unwrap_or_default() {
+        for (framework_id, tasks) in self.unreachable_tasks.take_agent(id) {
             let Some(framework) = self.framework(&framework_id).cloned() else { continue };
             let update = last_update(framework.capabilities.partition_aware);
             for task in tasks.iter().filter_map(|task| framework.unreachable_tasks.get(task)) {

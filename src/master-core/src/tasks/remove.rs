@@ -41,8 +41,7 @@ impl Master {
             }
         }
         if unreachable {
-            let frameworks = self.unreachable_tasks.entry(task.agent_id.clone()).or_default();
-            frameworks.entry(framework.clone()).or_default().insert(id.clone());
+            self.unreachable_tasks.insert(&task.agent_id, framework, id.clone());
         }
     }
 
