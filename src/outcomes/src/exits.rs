@@ -1,11 +1,9 @@
 //! Tasks that keep exiting with status 0. If they have a health check, they are either a broken
 //! service or a series of short jobs. A declared count shows that they are a service.
 
-use std::collections::BTreeMap;
-
+use crate::index::Index;
 use crate::{
-    Cause, Check, Condition, Observation, Question, Subject, Task, Verdict, WINDOW_SECONDS,
-    declared, recovery,
+    Cause, Check, Condition, Question, Subject, Task, Verdict, WINDOW_SECONDS, declared, recovery,
 };
 
 const SHORT_SECONDS: f64 = 30.0;
@@ -14,46 +12,37 @@ const FEWEST: usize = 3;
 
 /// A check has failed if a declared count or a long run shows a service. Otherwise its verdict is
 /// unknown, and [`crate::assess`] omits it.
-pub fn find(observation: &Observation<'_>) -> Vec<Check> {
-    let now = observation.time;
-    let current = observation.frameworks.iter().filter(|one| !one.completed);
-    let frameworks: BTreeMap<_, _> = current.map(|one| (&*one.id, one)).collect();
-    let has_counts = frameworks
-        .values()
-        .any(|one| !one.declared_replicas.is_empty());
+pub(crate) fn assess(index: &Index<'_>) -> Vec<Check> {
+    let services = index.services.iter();
+    services
+        .filter_map(|((framework, name), tasks)| assess_service(index, framework, name, tasks))
+        .collect()
+}
 
-    let candidates = observation.tasks.iter().filter(|task| {
-        let is_candidate = task.has_health_check
-            || task.declared_replicas.is_some()
-            || has_counts
-                && (frameworks.get(&*task.framework_id))
-                    .is_some_and(|one| !one.declared_replicas.is_empty());
-        is_candidate && !task.declared_job
-    });
-    if !candidates.clone().any(|task| is_quick_exit(task, now)) {
-        return Vec::new();
+fn assess_service<'a>(
+    index: &Index<'a>,
+    framework_id: &'a str,
+    name: &str,
+    tasks: &[&Task<'_>],
+) -> Option<Check> {
+    let now = index.now.time;
+    let framework = *index.frameworks.get(framework_id)?;
+    let quick_exits = tasks.iter().filter(|task| is_quick_exit(task, now));
+    if framework.completed || quick_exits.count() < FEWEST {
+        return None;
     }
 
-    let mut services = BTreeMap::<_, Vec<_>>::new();
-    for task in candidates {
-        services
-            .entry((&*task.framework_id, task.service()))
-            .or_default()
-            .push(task);
-    }
-
-    let checks = services.into_iter().filter_map(|((id, name), mut tasks)| {
-        let framework = *frameworks.get(id)?;
-        let wanted = declared::wanted(Some(framework), &name, &tasks);
-        tasks.retain(|task| wanted.map_or(task.has_health_check, |count| count > 0));
-        let subject = Subject::Service {
-            framework_id: id.to_owned(),
-            framework: framework.name.to_string(),
-            name,
-        };
-        judge(subject, tasks, wanted.is_some(), now)
+    let has_counts = !framework.declared_replicas.is_empty();
+    let mut tasks = tasks.to_vec();
+    tasks.retain(|task| {
+        !task.declared_job
+            && (has_counts || task.has_health_check || task.declared_replicas.is_some())
     });
-    checks.collect()
+
+    let wanted = declared::wanted(Some(framework), name, &tasks);
+    tasks.retain(|task| wanted.map_or(task.has_health_check, |count| count > 0));
+    let subject = index.subject(framework_id, name);
+    judge(subject, tasks, wanted.is_some(), now)
 }
 
 fn run_time(task: &Task<'_>, now: f64) -> f64 {

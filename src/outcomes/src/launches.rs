@@ -72,7 +72,7 @@ fn is_withdrawn(index: &Index<'_>, service: &Replicas<'_>) -> bool {
 
 pub(crate) fn assess(index: &Index<'_>, before: Option<&Baseline>) -> Vec<Check> {
     let mut checks = agents::assess(index, before);
-    let exits = crate::exits::find(index.now).into_iter();
+    let exits = crate::exits::assess(index).into_iter();
     checks.extend(exits.filter(|check| check.cause == Some(Cause::CrashLoop)));
     checks.extend(failing_jobs(index));
     // A job that is merely long must not stop a change.

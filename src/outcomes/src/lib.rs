@@ -6,7 +6,7 @@
 //! | [`Question`] | Module |
 //! |---|---|
 //! | Does each service have as many healthy replicas as it has [`declared`], or had before? | `replicas` |
-//! | Do launches succeed, on each agent and for each service? | `launches`, [`exits`] |
+//! | Do launches succeed, on each agent and for each service? | `launches`, `exits` |
 //! | Are a service's failures over? | `recovery` |
 //! | Is each scheduler subscribed, and is anything offered to it? | `schedulers` |
 //! | Can the masters lose one more and still write? | `quorum` |
@@ -34,7 +34,7 @@ mod baseline;
 mod check;
 pub mod declared;
 pub mod drain;
-pub mod exits;
+mod exits;
 mod index;
 mod launches;
 mod observation;
@@ -65,6 +65,25 @@ pub const RECOVERY_SECONDS: f64 = 30.0;
 /// What works and what does not, without knowledge of an earlier state.
 pub fn assess(now: &Observation<'_>) -> Assessment {
     assess_index(&Index::new(now))
+}
+
+/// The result of [`examine`].
+pub struct Examination {
+    pub assessment: Assessment,
+    /// About tasks that keep exiting with status 0, and may be jobs.
+    pub unclear_exits: Vec<Check>,
+}
+
+/// [`assess`], and what only a person can judge.
+pub fn examine(now: &Observation<'_>) -> Examination {
+    let index = Index::new(now);
+    let mut unclear_exits = exits::assess(&index);
+    unclear_exits.retain(|check| check.verdict == Verdict::Unknown);
+
+    Examination {
+        assessment: assess_index(&index),
+        unclear_exits,
+    }
 }
 
 fn assess_index(index: &Index<'_>) -> Assessment {

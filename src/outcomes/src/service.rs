@@ -6,6 +6,7 @@ pub const LABEL: &str = "mesos.service";
 /// Stands for a UUID.
 const MARK: &str = "\0";
 const UUID_LENGTH: usize = 36;
+const UUID_SEPARATORS: [usize; 4] = [8, 13, 18, 23];
 /// The shortest hexadecimal word that counts as generated.
 const HASH_LENGTH: usize = 8;
 const MILLISECONDS_LENGTH: usize = 13;
@@ -14,7 +15,7 @@ const MOST_KEPT_WORDS: usize = 3;
 const NUMBERED: &str = "(numbered)";
 
 fn is_separator(letter: char) -> bool {
-    "-._ :/#".contains(letter)
+    matches!(letter, '-' | '.' | '_' | ' ' | ':' | '/' | '#')
 }
 
 fn is_number(word: &str) -> bool {
@@ -28,41 +29,43 @@ fn is_generated(word: &str) -> bool {
     word == MARK || is_number(word) || is_hash
 }
 
-fn starts_with_uuid(text: &[u8]) -> bool {
-    let fits = |(index, byte): (usize, &u8)| match index {
-        8 | 13 | 18 | 23 => matches!(byte, b'-' | b'_'),
-        _ => byte.is_ascii_hexdigit(),
-    };
-    text.get(..UUID_LENGTH)
-        .is_some_and(|head| head.iter().enumerate().all(fits))
+fn is_uuid(text: &[u8]) -> bool {
+    // The separators rule out most places in a name at once.
+    let has_separators = UUID_SEPARATORS
+        .iter()
+        .all(|index| matches!(text[*index], b'-' | b'_'));
+    let digits = text.iter().filter(|byte| byte.is_ascii_hexdigit());
+    has_separators && digits.count() == UUID_LENGTH - UUID_SEPARATORS.len()
 }
 
 fn mark_uuids(text: &str) -> String {
-    let (mut marked, mut rest) = (String::new(), text);
-    while let Some(letter) = rest.chars().next() {
-        if starts_with_uuid(rest.as_bytes()) {
-            marked.push_str(MARK);
-            rest = &rest[UUID_LENGTH..];
-        } else {
-            marked.push(letter);
-            rest = &rest[letter.len_utf8()..];
-        }
+    let mut marked = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some(start) = rest.as_bytes().windows(UUID_LENGTH).position(is_uuid) {
+        marked.push_str(&rest[..start]);
+        marked.push_str(MARK);
+        rest = &rest[start + UUID_LENGTH..];
     }
-    marked
+    marked + rest
 }
 
 /// Marathon, Aurora and Singularity give all replicas one name, so a number in it is part of the service's name.
 fn names_the_service(name: &str, id: &str) -> bool {
+    let is_marathon = id.match_indices('\0').any(|(uuid, _)| {
+        let prefixes = [".", ".instance-", ".marathon-"];
+        prefixes.iter().any(|prefix| id[..uuid].ends_with(prefix))
+    });
+    if is_marathon {
+        return true;
+    }
+
     let words: Vec<_> = id.split('-').collect();
-    let marathon = [".\0", ".instance-\0", ".marathon-\0"];
     let is_aurora = name.matches(['.', '/']).count() >= 2
         && matches!(words[..], [.., instance, MARK] if is_number(instance));
     let is_singularity = |pair: &[&str]| {
         pair[0].len() == MILLISECONDS_LENGTH && pair.iter().all(|word| is_number(word))
     };
-    marathon.iter().any(|part| id.contains(part))
-        || is_aurora
-        || id.starts_with(name) && words.windows(2).any(is_singularity)
+    is_aurora || id.starts_with(name) && words.windows(2).any(is_singularity)
 }
 
 /// Whether it contains a number of 3 to 5 digits, which is less likely to count replicas.

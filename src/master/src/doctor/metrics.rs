@@ -10,6 +10,7 @@ use master_core::{Instant, State};
 use super::Doctor;
 use super::machines;
 use super::report::{Reader, Report, check_history};
+use super::work::Work;
 
 const HELP: &str = "The agents, frameworks or tasks that 'mesos doctor' names in this finding.";
 
@@ -24,11 +25,8 @@ pub(super) fn install(metrics: &Metrics, doctor: &Arc<Doctor>) {
         let (mut report, state) = (Report::default(), doctor.handle.state());
         offer_waits(all, &state, doctor.handle.delays().clock().instant());
         machines::master_behind(&mut report, &doctor);
-        check_history(
-            &mut report,
-            &doctor,
-            &doctor.scene(&state, &state, None, &reader),
-        );
+        let scene = doctor.scene(&state, &state, None, &reader);
+        check_history(&mut report, &doctor, &Work::assess(&scene));
         // A scrape asks no other daemon, so the remaining findings are those of the latest round.
         let mut counts = BTreeMap::new();
         if state.is_leading() {

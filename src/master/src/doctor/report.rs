@@ -136,15 +136,15 @@ pub(crate) fn span(seconds: f64) -> String {
 }
 
 /// The checks of agents and tasks that work without a survey, with causes before their symptoms.
-pub(super) fn check_history(report: &mut Report, doctor: &Doctor, scene: &Scene<'_>) {
+pub(super) fn check_history(report: &mut Report, doctor: &Doctor, work: &Work<'_>) {
+    let scene = work.scene;
     contact::refused(report, scene);
     contact::missed_pings(report, scene);
     contact::flapping(report, scene);
     contact::dead_agents(report, doctor, scene);
-    let work = Work::assess(scene);
     work.agents(report);
     schedulers::check(report, scene);
-    countdowns::frameworks(report, scene, &work);
+    countdowns::frameworks(report, scene, work);
     workload::unacknowledged_updates(report, scene.visible);
     overdue::kills(report, scene);
     overdue::launches(report, scene);
@@ -183,38 +183,46 @@ impl Doctor {
     /// The findings that the reader may see: the critical ones first, and causes before their symptoms.
     /// With `since`, the leader adds the history of that many seconds.
     pub fn report(&self, survey: &Survey, reader: &Reader, since: Option<f64>) -> Report {
-        let (state, viewer) = (self.handle.state(), &reader.viewer);
-        let visible = viewer.frameworks(&state);
+        let state = self.handle.state();
+        let visible = reader.viewer.frameworks(&state);
         let scene = self.scene(&state, &visible, Some(survey), reader);
+        self.report_on(&Work::assess(&scene), survey, since)
+    }
+
+    pub(super) fn report_on(&self, work: &Work<'_>, survey: &Survey, since: Option<f64>) -> Report {
+        let scene = work.scene;
+        let Scene { state, reader, .. } = *scene;
+        let viewer = &reader.viewer;
+
         let mut report = Report {
             complete: state.is_leading(),
             ..Report::default()
         };
-        masters::check(&mut report, self, survey, &state);
+        masters::check(&mut report, self, survey, state);
         machines::master_behind(&mut report, self);
         let masters = report.masters.clone();
-        let daemons = machines::daemons(&masters, survey, &state);
-        machines::check(&mut report, self, &daemons, &scene);
+        let daemons = machines::daemons(&masters, survey, state);
+        machines::check(&mut report, self, &daemons, scene);
         if state.is_leading() {
-            check_history(&mut report, self, &scene);
-            workload::hoarded_offers(&mut report, &scene);
-            quiet::check(&mut report, &scene);
-            hosts::check(&mut report, self, &scene);
-            hosts::unused(&mut report, &scene);
-            limits::check(&mut report, &scene, self.adaptive_offers);
-            starvation::check(&mut report, &scene, survey.offers.as_ref());
+            check_history(&mut report, self, work);
+            workload::hoarded_offers(&mut report, scene);
+            quiet::check(&mut report, scene);
+            hosts::check(&mut report, self, scene);
+            hosts::unused(&mut report, scene);
+            limits::check(&mut report, scene, self.adaptive_offers);
+            starvation::check(&mut report, scene, survey.offers.as_ref());
             if !self.adaptive_offers {
-                starvation::subroles(&mut report, &scene);
+                starvation::subroles(&mut report, scene);
             }
             if state.recovered_agents.is_empty() {
-                workload::quota(&mut report, &state, viewer);
+                workload::quota(&mut report, state, viewer);
             } else {
                 report
                     .not_checked
                     .push("Quota: the leader is still waiting for agents.".to_owned());
             }
-            workload::reservations(&mut report, &state, viewer);
-            sandbox_data::check(&mut report, &scene);
+            workload::reservations(&mut report, state, viewer);
+            sandbox_data::check(&mut report, scene);
             let elected = state.elected_time.unwrap_or_default().as_secs_f64();
             report.history = since.map(|since| {
                 self.history

@@ -11,6 +11,7 @@ use master_core::State;
 use super::history::History;
 use super::report::Reader;
 use super::settled::Settled;
+use super::work::Work;
 use super::{Doctor, Survey, agent_address, probe, starvation};
 
 /// The pause after a round is this many times its work, which keeps the rounds below 0.5 % of one CPU.
@@ -58,10 +59,30 @@ impl Sweep {
     }
 }
 
+/// Postpones a new leader's first round while its agents return. The round would compete with
+/// them for the CPU, and judge only a part of the cluster.
+struct Recovery {
+    /// The number of awaited agents when the previous round was due. 0 once a round has run.
+    awaited: usize,
+}
+
+impl Recovery {
+    const BEGUN: Self = Self {
+        awaited: usize::MAX,
+    };
+
+    /// An agent that stays away does not prolong it.
+    fn continues(&mut self, awaited: usize) -> bool {
+        self.awaited = if awaited < self.awaited { awaited } else { 0 };
+        self.awaited > 0
+    }
+}
+
 impl Doctor {
     pub(super) async fn make_rounds(self: Arc<Self>, shows_messages: bool) {
         let (mut work, mut term, mut sweep) = (Duration::ZERO, None, Sweep::new());
         let mut offers = None;
+        let mut recovery = Recovery::BEGUN;
         loop {
             tokio::time::sleep(
                 self.ping_timeout
@@ -77,10 +98,12 @@ impl Doctor {
                 self.counts.send_replace(Vec::new());
                 self.settled.send_replace(None);
                 (sweep, offers) = (Sweep::new(), None);
+                recovery = Recovery::BEGUN;
             }
-            if term.is_none() {
+            if term.is_none() || recovery.continues(self.handle.state().recovered_agents.len()) {
                 continue;
             }
+
             let mut survey = self.partial_survey(&mut sweep).await;
             let explaining = survey
                 .offers
@@ -130,10 +153,12 @@ impl Doctor {
         let reader = Reader::unrestricted(shows_messages);
         let state = self.handle.state();
         let scene = self.scene(&state, &state, Some(survey), &reader);
+        let work = Work::assess(&scene);
+        let report = self.report_on(&work, survey, None);
         if !scene.skips_tasks {
-            self.settled.send_replace(Settled::review(&scene));
+            self.settled.send_replace(Settled::review(work));
         }
-        let report = self.report(survey, &reader, None);
+
         let mut changes = Vec::new();
         if report.complete {
             self.history
@@ -144,5 +169,22 @@ impl Doctor {
             tracing::info!("{episode}");
         }
         began.elapsed()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn postponed<const N: usize>(awaited: [usize; N]) -> [bool; N] {
+        let mut recovery = Recovery::BEGUN;
+        awaited.map(|count| recovery.continues(count))
+    }
+
+    #[test]
+    fn the_first_round_waits_only_while_agents_return() {
+        assert_eq!(postponed([0, 0]), [false, false]);
+        assert_eq!(postponed([900, 300, 0]), [true, true, false]);
+        assert_eq!(postponed([900, 2, 2, 1]), [true, true, false, false]);
     }
 }

@@ -10,11 +10,11 @@ use imbl::OrdMap;
 use master_core::ids::TaskId;
 use master_core::state::{Framework, Task};
 use master_core::{Instant, State};
-use outcomes::{Condition, Observation, Question, Verdict, WINDOW_SECONDS};
+use outcomes::{Condition, Examination, Observation, Question, Verdict, WINDOW_SECONDS};
 use proto::mesos::FrameworkInfo;
 
-use super::observation::{all_frameworks, observe};
-use super::scene::Scene;
+use super::observation::all_frameworks;
+use super::work::Work;
 
 /// How far a review looks ahead.
 const VALIDITY: Duration = Duration::from_secs(600);
@@ -61,7 +61,12 @@ pub(super) struct Settled {
 
 impl Settled {
     /// The scene must show all tasks.
-    pub(super) fn review(scene: &Scene<'_>) -> Option<Self> {
+    pub(super) fn review(work: Work<'_>) -> Option<Self> {
+        if !is_in_order(&work.examination) {
+            return None;
+        }
+
+        let scene = work.scene;
         let frameworks = scene.state.frameworks.values();
         let mut live = frameworks.flat_map(|framework| framework.tasks.values());
         let all_run = live.all(|task| {
@@ -69,7 +74,7 @@ impl Settled {
                 && task.kill.is_none()
                 && task.unhealthy_since.is_none()
         });
-        (all_run && stays_in_order(observe(scene))).then(|| Self {
+        (all_run && stays_in_order(work.observation)).then(|| Self {
             versions: versions(scene.state),
             expires: scene.now.instant + VALIDITY,
         })
@@ -86,21 +91,20 @@ fn stays_in_order(mut observation: Observation<'_>) -> bool {
     let is_recent_crash = |task: &outcomes::Task<'_>| {
         task.condition() == Condition::Crashed && task.updated >= window_start
     };
-    if observation.tasks.iter().any(is_recent_crash) || !is_in_order(&observation) {
+    if observation.tasks.iter().any(is_recent_crash) {
         return false;
     }
     observation.time += VALIDITY.as_secs_f64();
-    is_in_order(&observation)
+    is_in_order(&outcomes::examine(&observation))
 }
 
-fn is_in_order(observation: &Observation<'_>) -> bool {
+fn is_in_order(examination: &Examination) -> bool {
     let passes = |check: &outcomes::Check| match check.question {
         Question::Replicas => check.verdict == Verdict::Passed,
         Question::Launches => check.verdict != Verdict::Failed,
         _ => true,
     };
-    outcomes::assess(observation).checks.iter().all(passes)
-        && outcomes::exits::find(observation).is_empty()
+    examination.assessment.checks.iter().all(passes) && examination.unclear_exits.is_empty()
 }
 
 #[cfg(test)]
@@ -131,7 +135,7 @@ mod tests {
 
     #[test]
     fn tasks_are_not_settled_if_a_threshold_falls_due_before_the_next_review() {
-        assert!(is_in_order(&jobs(5.0)));
+        assert!(is_in_order(&outcomes::examine(&jobs(5.0))));
         assert!(!stays_in_order(jobs(5.0)));
         assert!(stays_in_order(jobs(500.0)));
     }

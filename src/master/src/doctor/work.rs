@@ -2,7 +2,7 @@
 
 use master_core::ids::{FrameworkId, TaskId};
 use master_core::state::Framework;
-use outcomes::{Assessment, Cause, Check, Question, RECOVERY_SECONDS, Subject, Verdict};
+use outcomes::{Cause, Check, Examination, Observation, Question, RECOVERY_SECONDS, Subject, Verdict};
 
 use super::evidence::{Evidence, Object};
 use super::observation::observe;
@@ -14,23 +14,24 @@ use super::scene::Scene;
 const STARTUP_SECONDS: f64 = 600.0;
 
 pub(super) struct Work<'a> {
-    scene: &'a Scene<'a>,
-    assessment: Assessment,
-    /// About tasks that keep exiting with status 0, and may be jobs.
-    unclear_exits: Vec<Check>,
+    pub(super) scene: &'a Scene<'a>,
+    pub(super) observation: Observation<'a>,
+    pub(super) examination: Examination,
 }
 
 impl<'a> Work<'a> {
+    /// This is the costly part of a report, because it may read all tasks.
     pub(super) fn assess(scene: &'a Scene<'a>) -> Self {
         let observation = observe(scene);
-        let assessment = outcomes::assess(&observation);
-        let mut unclear_exits = outcomes::exits::find(&observation);
-        unclear_exits.retain(|check| check.verdict == Verdict::Unknown);
         Self {
             scene,
-            assessment,
-            unclear_exits,
+            examination: outcomes::examine(&observation),
+            observation,
         }
+    }
+
+    fn checks(&self) -> impl Iterator<Item = &Check> {
+        self.examination.assessment.checks.iter()
     }
 
     fn framework(&self, id: &str) -> Option<&'a Framework> {
@@ -43,9 +44,7 @@ impl<'a> Work<'a> {
     }
 
     fn failed(&self, cause: Cause) -> impl Iterator<Item = &Check> {
-        self.assessment
-            .checks
-            .iter()
+        self.checks()
             .filter(move |check| check.cause == Some(cause))
     }
 
@@ -120,7 +119,7 @@ impl<'a> Work<'a> {
     }
 
     pub(super) fn services(&self, report: &mut Report) {
-        let unclear = self.unclear_exits.iter().map(|check| {
+        let unclear = self.examination.unclear_exits.iter().map(|check| {
             format!(
                 "whether {} is meant to exit: {}",
                 check.subject, check.detail
@@ -141,10 +140,7 @@ impl<'a> Work<'a> {
             self.evidence(Cause::Stalled),
             "Run 'mesos task show TASK' and 'mesos task logs TASK' to see what the task waits for.",
         );
-        let replicas = self
-            .assessment
-            .checks
-            .iter()
+        let replicas = self.checks()
             .filter(|check| check.question == Question::Replicas);
         let caveat = if self.scene.state.recovered_agents.is_empty() {
             ""
