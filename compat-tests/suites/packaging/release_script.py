@@ -29,10 +29,10 @@ STAND_INS = {
         mkdir -p target/tree/DEBIAN
         printf 'Package: mesos\nVersion: %s\nArchitecture: %s\nMaintainer: m\nDescription: d\n' $version $architecture >target/tree/DEBIAN/control
         echo original >target/tree/file
-        dpkg-deb -Znone --build target/tree "$3" >/dev/null
-        echo $1 $2 >>../builds
+        dpkg-deb -Znone --build target/tree "${!#}" >/dev/null
+        echo ${@:1:$#-1} >>../builds
         eval "$DURING_BUILD"
-        echo "$3"/*_$architecture.deb""",
+        echo "${!#}"/*_$architecture.deb""",
 }
 COMMIT = "git -c user.name=test -c user.email=test@localhost -c commit.gpgsign=false commit --quiet --allow-empty --message=test"
 
@@ -115,7 +115,10 @@ def publisher(tmp_path, key):
 
 def test_each_architecture_is_compiled_once_and_apt_accepts_its_package(publisher, key):
     publisher.release("--architectures=x86_64,aarch64")
-    assert publisher.builds() == ["--portable=x86_64 --profile=dist", "--portable=aarch64 --profile=dist"]
+    assert publisher.builds() == [
+        f"--portable={machine} --profile=dist" + " --guided" * (machine == platform.machine())
+        for machine in ("x86_64", "aarch64")
+    ]
     for architecture in ("amd64", "arm64"):
         files, output = publisher.download(architecture=architecture)
         assert files == [f"mesos_{publisher.version}_{architecture}.deb"] and "W: " not in output, output
