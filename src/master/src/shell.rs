@@ -245,7 +245,7 @@ impl Shell {
                 Input::Failed(reason) => (Step::Interrupt(Interruption::Failed(reason)), None),
                 Input::Demoted { config, forgotten } => (Step::Interrupt(Interruption::Demoted(config, forgotten)), None),
             };
-            if !matches!(&step, Step::Take(event) if event.is_brief()) {
+            if !matches!(&step, Step::Take(event) if master.is_brief(event)) {
                 publisher.before_other_work(master);
             }
             match step {

@@ -3,15 +3,22 @@
 use proto::mesos::offer::Operation;
 use proto::mesos::scheduler::{Call, call};
 
-use crate::{Event, IncomingMessage};
+use crate::agents::Continuation;
+use crate::{Event, IncomingMessage, Master};
 
 /// The most offers, operations and tasks of a brief call.
 const FEW: usize = 100;
 
-impl Event {
-    /// Whether this takes little time in a cluster of any size, and never changes the leadership. `false` is always safe.
-    pub fn is_brief(&self) -> bool {
-        match self {
+impl Master {
+    /// Whether the event takes little time in a cluster of any size, and never changes the
+    /// leadership. `false` is always safe.
+    pub fn is_brief(&self, event: &Event) -> bool {
+        match event {
+            // The second half of a reregistration.
+            Event::RegistryApplied {
+                ticket,
+                result: Ok(_),
+            } => matches!(self.tickets.get(ticket), Some(Continuation::Readmitted(_))),
             Event::PingRound { answered, .. } => *answered,
             Event::SchedulerCall { call, .. } => is_brief(call),
             Event::Message { message, .. } => match message {
@@ -29,7 +36,7 @@ impl Event {
 
 fn is_brief(call: &Call) -> bool {
     match (call.r#type(), &call.accept, &call.decline) {
-        (call::Type::Acknowledge, ..) => true,
+        (call::Type::Acknowledge | call::Type::Kill, ..) => true,
         (call::Type::Decline, _, Some(decline)) => decline.offer_ids.len() <= FEW,
         (call::Type::Accept, Some(accept), _) => {
             accept.offer_ids.len() + accept.operations.iter().map(size).sum::<usize>() <= FEW

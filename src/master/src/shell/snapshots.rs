@@ -1,7 +1,7 @@
 //! When the loop shows its state to readers.
 //!
 //! After each snapshot, the core must copy every entry that it changes and the path to it. That would be a third of its work if there
-//! were a snapshot for each acknowledgement. So a batch of [brief](master_core::Event::is_brief) inputs, or a slice of allocation, only marks the snapshot as
+//! were a snapshot for each acknowledgement. So a batch of [brief](master_core::Master::is_brief) inputs, or a slice of allocation, only marks the snapshot as
 //! outdated, and a reader then asks for a new one. Before any other work the loop replaces an outdated snapshot itself, so that no
 //! reader waits for a long call.
 
