@@ -17,6 +17,10 @@ use crate::outlet::Outlet;
 /// The longest time between two runs. It is shorter than any interval of pings or heartbeats, so nothing has to wake the task.
 const TICK: Duration = Duration::from_millis(100);
 
+/// The shortest time between two runs. Waking the threads costs more than a ping, so pings that
+/// fall due this close together share a run. It is too short for [`Keepalive`] to see a stall.
+const SHORTEST_PAUSE: Duration = Duration::from_millis(25);
+
 struct Targets {
     keepalive: Keepalive,
     streams: HashMap<ConnectionId, Outlet>,
@@ -117,7 +121,8 @@ impl Pulse {
             next = targets
                 .keepalive
                 .next_timeout()
-                .map_or(next_tick, |at| at.min(next_tick));
+                .map_or(next_tick, |at| at.min(next_tick))
+                .max(now + SHORTEST_PAUSE);
             drop(late);
         }
     }
