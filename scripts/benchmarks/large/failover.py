@@ -9,7 +9,7 @@ from harness.cluster import Daemon, scratch
 from .. import sides
 from ..comparison import compare
 from ..masters import cpu
-from ..working_day.security import Security
+from ..working_day.security import ECDSA_CIPHER, Security
 from .cluster import Quorum, descriptors, metrics, peak_megabytes, quorum, verify
 from .figures import Figures
 from .generator import Generator, Size, generator
@@ -86,5 +86,6 @@ def failover_secure() -> int:
                            lambda side: measure(side, size, secured), MIN_RATIOS)
 
     print(METHOD)
-    print("Certificates are verified in both directions. The agents have a P-256 key.")
+    print("Certificates are verified in both directions. The agents have a P-256 key, so the")
+    print(f"masters can connect to them only with {ECDSA_CIPHER}.")
     return sides.verdict(compared.missed_ratios())

@@ -21,6 +21,8 @@ SECRET = "benchmark"
 KEY_TYPE = "rsa:2048"
 PROTOCOL = "TLSv1.2"  # the default of both masters, and the newest that OpenSSL 1.0 has
 CIPHER = "ECDHE-RSA-AES128-GCM-SHA256"
+# For connections to the load generator's agents, which have no RSA key.
+ECDSA_CIPHER = "ECDHE-ECDSA-AES128-GCM-SHA256"
 CURVE = "prime256v1"
 UPSTREAM_OPENSSL = CACHE / "openssl-1.0"
 
@@ -96,7 +98,8 @@ class Security:
                              authenticate_http_readonly="true", authenticate_http_frameworks="true", http_framework_authenticators="basic")
         master.extra |= dict(LIBPROCESS_SSL_ENABLED="true", LIBPROCESS_SSL_KEY_FILE=str(self.key), LIBPROCESS_SSL_CERT_FILE=str(self.certificate),
                              LIBPROCESS_SSL_HOSTNAME_VALIDATION_SCHEME="openssl")
-        master.extra |= dict(LIBPROCESS_SSL_CIPHERS=CIPHER, LIBPROCESS_SSL_ECDH_CURVES=CURVE)
+        master.extra |= dict(LIBPROCESS_SSL_CIPHERS=f"{CIPHER}:{ECDSA_CIPHER}",
+                             LIBPROCESS_SSL_ECDH_CURVES=CURVE)
 
         previous, http.TLS = http.TLS, self.client
         try:
@@ -115,5 +118,5 @@ class Security:
         found = tls_report.negotiated(master, self.certificate, self.key)
         assert found == (PROTOCOL, CIPHER, CURVE), f"{name} negotiated {', '.join(found)}"
 
-        library = tls_report.loaded_openssl(master.process.pid)
+        library = tls_report.loaded_openssl(master.process.pid, master.extra.get("LD_LIBRARY_PATH"))
         print_once(f"{name}: {', '.join(found)}, key {KEY_TYPE}; {library}")

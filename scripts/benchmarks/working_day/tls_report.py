@@ -29,12 +29,17 @@ def version_in(file: pathlib.Path) -> str:
     return b" or ".join(sorted(versions)).decode() or "of an unknown version"
 
 
-def loaded_openssl(pid: int) -> str:
+def loaded_openssl(pid: int, library_path: str | None) -> str:
     program = pathlib.Path(f"/proc/{pid}/exe")
     if b"OpenSSL Default Provider" in program.read_bytes():
         return f"OpenSSL {version_in(program)} (linked statically)"
 
     maps = pathlib.Path(f"/proc/{pid}/maps").read_text()
     libraries = sorted(map(pathlib.Path, set(re.findall(r"/.*/libcrypto[.-].*", maps))))
+
+    # 1.11.0 calls the one in its library path. Its dependencies also load the host's.
+    if library_path:
+        libraries = [file for file in libraries if file.parent.samefile(library_path)]
+
     assert libraries, f"found no OpenSSL in {program.resolve()}"
     return " and ".join(f"OpenSSL {version_in(file)} ({file.name})" for file in libraries)
