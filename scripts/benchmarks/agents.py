@@ -78,14 +78,3 @@ class Offers:
                     seen += 1
                 if found < count:
                     self.peer.condition.wait(left)
-
-    def held(self, since):
-        """The ids of the offers that came, by scheduler."""
-        ids = {}
-        for message in self.peer.matching("ResourceOffersMessage", since=since):
-            ids.setdefault(message.to, []).extend({"value": offer.id.value} for offer in wire.decode(message.name, message.body).offers)
-        return ids
-
-    def decline(self, held, seconds=0.0):
-        for id, offer_ids in held.items():
-            self.schedulers[id].call("DECLINE", decline=dict(offer_ids=offer_ids, filters={"refuse_seconds": seconds}))

@@ -2,6 +2,7 @@
 import contextlib
 import dataclasses
 import functools
+import statistics
 import time
 from collections.abc import Iterator
 
@@ -15,16 +16,18 @@ from .generator import IN_FLIGHT, Generator, Size, generator
 
 MOST_GROWTH = 30  # percent
 SETTLE_SECONDS = 0.5  # after each step, for work that the master does after its last message
+IDLE_PERIODS = 5
 
 REGISTRATION = "Registration, us per agent"
 MEMORY = "Memory, KB per agent"
-IDLE = f"{IDLE_SECONDS} idle seconds, us per agent"
+IDLE = f"{IDLE_SECONDS} idle seconds (median of {IDLE_PERIODS}), us per agent"
 OFFER = "Offer and decline, us per agent"
 RECONCILIATION = "Reconciliation, us per task"
 LAUNCH = "From ACCEPT to the last acknowledgement, us per task"
 METHOD = """
 The master's CPU time, with the registry in memory. Agents register all at once, with one attempt each. Offers, reconciliation and
-launches are measured on a second master that sends no pings, since a longer step would contain more of them."""
+launches are measured on a second master that sends no pings, since a longer step would contain more
+of them. The idle median leaves out doctor's rare examinations of all tasks."""
 
 
 @contextlib.contextmanager
@@ -35,6 +38,12 @@ def cost(master: Daemon, figures: Figures, row: str, units: int) -> Iterator[Non
     figures[row] = (cpu(master) - before) / units * 1e6
 
 
+def idle_cpu(master: Daemon) -> float:
+    before = cpu(master)
+    time.sleep(IDLE_SECONDS)
+    return cpu(master) - before
+
+
 def agent_costs(master: Daemon, load: Generator) -> Figures:
     figures: Figures = {}
     agents, empty = load.size.agents, master.rss_kib()
@@ -43,8 +52,8 @@ def agent_costs(master: Daemon, load: Generator) -> Figures:
         load.wait_for_agents(master)
         wait_until_drained(master)
     figures[MEMORY] = (settled(master) - empty) / agents
-    with cost(master, figures, IDLE, agents):
-        time.sleep(IDLE_SECONDS - SETTLE_SECONDS)
+    idle = statistics.median(idle_cpu(master) for _ in range(IDLE_PERIODS))
+    figures[IDLE] = idle / agents * 1e6
     return figures | {"Descriptors of the master": descriptors(master)}
 
 

@@ -12,12 +12,15 @@ SERVICES = 1000
 
 
 @contextlib.contextmanager
-def small_tasks(agents: int, agents_per_address: int = 100) -> Iterator[Generator]:
+def small_tasks(agents: int) -> Iterator[Generator]:
     task = dict(state="TASK_RUNNING", resources=messages.resources(0.1, 32, role="web"), labels={"labels": [{"key": "k", "value": "v"}]})
     task |= dict.fromkeys(("task_id", "framework_id", "slave_id"), {"value": ""})
     # Digits at the end of a name would count as the number of a replica.
     names = (f"{number:04}".translate(str.maketrans("0123456789", "ghijklmnop")) for number in range(SERVICES))
-    with generator(Size(agents, 1, agents_per_address), tasks_per_agent=TASKS, services=[task | {"name": name} for name in names]) as load:
+    services = [task | {"name": name} for name in names]
+
+    size = Size(agents, frameworks=1, agents_per_address=100)
+    with generator(size, tasks_per_agent=TASKS, services=services) as load:
         yield load
 
 

@@ -48,16 +48,21 @@ class Day:
             await self._decline_offers()
             await self._reconcile()
             await self._launch_and_read()
-            if rows.MEMORY in self.workload.rows:
-                await asyncio.sleep(3)
-                self.result.costs[rows.MEMORY] = (self.master.rss_kib() - empty) / self.workload.agents
             if rows.IDLE in self.workload.rows:
-                with self._measure(rows.IDLE):
-                    await asyncio.sleep(rows.IDLE_SECONDS + SETTLE_SECONDS)
+                # This starts at once, so that doctor's next round cannot come before it.
+                with self._measure(rows.IDLE, weight=1 / rows.IDLE_PERIODS):
+                    idle = asyncio.sleep(rows.IDLE_SECONDS * rows.IDLE_PERIODS)
+                    await asyncio.gather(idle, self._measure_memory(empty))
+            elif rows.MEMORY in self.workload.rows:
+                await self._measure_memory(empty)
             await self._tear_down()
         finally:
             self.network.close()
         return self.result
+
+    async def _measure_memory(self, empty_kib: int) -> None:
+        await asyncio.sleep(3)
+        self.result.costs[rows.MEMORY] = (self.master.rss_kib() - empty_kib) / self.workload.agents
 
     async def _register(self) -> None:
         self.agents = await create_agents(self.network, self.workload)

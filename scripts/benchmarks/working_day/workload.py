@@ -3,6 +3,7 @@
 Each agent has its own connections and ten tasks such as a service scheduler makes (image, ports, labels, discovery, health check;
 every third with an executor). The state changes between reads.
 """
+import os
 import random
 import time
 import uuid
@@ -17,6 +18,8 @@ TASKS_PER_AGENT = 10
 OFFER_CYCLES = 3
 BATCHES = 5  # of launches; each is followed by all reads
 IDLE_SECONDS = 15  # one ping interval
+# The idle row is a mean, because doctor examines the changed tasks in only one of the periods.
+IDLE_PERIODS = int(os.environ.get("BENCH_IDLE_PERIODS", "8"))
 ROLES = 10
 
 CONNECT = "Agents connect"
@@ -25,7 +28,7 @@ OFFERS = f"All offers are declined and made again, {OFFER_CYCLES} times"
 RECONCILE = "All tasks are reconciled"
 TASKS = "A task on each agent, from ACCEPT to its last acknowledgement"
 MEMORY = "Memory per agent while polled"
-IDLE = f"{IDLE_SECONDS} idle seconds"
+IDLE = f"{IDLE_SECONDS} idle seconds (mean of {IDLE_PERIODS})"
 TEARDOWN = "Teardown"
 PATHS = ("/state", "/state-summary", "/slaves", "/frameworks", "/tasks?limit=100", "/roles", "/metrics/snapshot")
 # Row: (path, request headers)

@@ -1,24 +1,26 @@
-"""Small differences: instructions, which are the same on every machine, and what logging adds."""
+"""Counts the master's instructions, which do not depend on the machine's load."""
 import re
 import shutil
-import statistics
 import subprocess
 import time
-from collections.abc import Callable
 from typing import Any
 
+from harness import http
 from harness import messages as wire
 from harness.cluster import Daemon, OurMaster
 from harness.pid_scheduler import PidScheduler
 from harness.waiting import eventually
 
 from .agents import Offers
-from .large.generator import Generator
 from .large.small_tasks import register, small_tasks
-from .masters import AGENTS, ROUNDS, TASKS, cpu, running
-from .readers import VIEWS, read
+from .masters import AGENTS, TASKS, running
 
-LEVELS = ("INFO", "ERROR")
+# Row: the format of a GET_STATE call, or None for /state
+VIEWS = {
+    "GET /state": None,
+    "GET_STATE in JSON": "application/json",
+    "GET_STATE in protobuf": "application/x-protobuf",
+}
 
 
 class CountedMaster(OurMaster):
@@ -38,11 +40,15 @@ class CountedMaster(OurMaster):
         return self.total
 
 
-def registration(master: Daemon, fleet: Generator, meter: Callable[[Any], float]) -> float:
-    """What one agent adds to the meter."""
-    before = meter(master)
-    register(fleet, master)
-    return (meter(master) - before) / AGENTS
+def read_state(master: Daemon, accept: str | None) -> None:
+    if accept:
+        headers = [("Content-Type", "application/json"), ("Accept", accept)]
+        call = b'{"type": "GET_STATE"}'
+        response = http.request(master.address, "POST", "/api/v1", headers, call, timeout=120)
+    else:
+        response = http.request(master.address, "GET", "/master/state", timeout=120)
+
+    assert response.status == 200, response
 
 
 def starting_tasks(scheduler: PidScheduler) -> set[str]:
@@ -75,33 +81,21 @@ def allocation_and_launch(master: CountedMaster) -> None:
 
 def instructions() -> int:
     print(f"\ninstructions per agent with {TASKS} tasks ({AGENTS:,} agents)")
-    with small_tasks(AGENTS) as fleet, running(CountedMaster()) as master:
-        print(f"  {'it registers':34}{registration(master, fleet, CountedMaster.instructions):12,.0f}")
+
+    # Otherwise pings and doctor's rounds would fall into a row by chance.
+    flags = {"agent_ping_timeout": "15mins"}
+    with small_tasks(AGENTS) as fleet, running(CountedMaster(flags=flags)) as master:
+        before = master.instructions()
+        register(fleet, master)
+        print(f"  {'it registers':34}{(master.instructions() - before) / AGENTS:12,.0f}")
+
         # The first pongs arrive after the registrations, and are no part of a read.
         time.sleep(3)
         master.instructions()
-        for what, *view in VIEWS:
+        for what, accept in VIEWS.items():
             for when in ("the first", "the next"):
                 before = master.total
-                read(master, *view)
+                read_state(master, accept)
                 print(f"  {what + ', ' + when:34}{(master.instructions() - before) / AGENTS:12,.0f}")
         allocation_and_launch(master)
-    return 0
-
-
-def logging() -> int:
-    """Agents register, at each level in turn."""
-    meters: list[tuple[str, type[OurMaster], Callable[[Any], float], int]] = [
-        ("us CPU", OurMaster, lambda master: cpu(master) * 1e6, ROUNDS),
-        ("instructions", CountedMaster, CountedMaster.instructions, 1),
-    ]
-    print(f"\nan agent with {TASKS} tasks registers ({AGENTS:,} agents, medians)")
-    with small_tasks(AGENTS) as fleet:
-        for unit, kind, meter, rounds in meters:
-            costs: dict[str, list[float]] = {level: [] for level in LEVELS}
-            for level in LEVELS * rounds:
-                with running(kind(flags={"logging_level": level})) as master:
-                    costs[level].append(registration(master, fleet, meter))
-            info, error = (statistics.median(costs[level]) for level in LEVELS)
-            print(f"  {unit:14} INFO {info:12,.1f}   ERROR {error:12,.1f}   {info / error - 1:+.1%}", flush=True)
     return 0
