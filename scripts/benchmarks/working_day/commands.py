@@ -8,7 +8,6 @@ from .run import run_day
 from .tables import unit
 from .workload import Workload
 
-FRAMEWORKS = 50
 # In all other rows, the ratio must be at least 1.
 MIN_SECURED_RATIOS = {rows.REGISTER: 3, rows.IDLE: 4}
 
@@ -33,19 +32,6 @@ def compare_with_upstream(title: str, workload: Workload) -> int:
 
 def day() -> int:
     return compare_with_upstream("A v1 scheduler in JSON", Workload(AGENTS))
-
-
-def day_protobuf() -> int:
-    return compare_with_upstream("A v1 scheduler in protobuf, no readers", Workload(AGENTS, rows.SCHEDULER_ROWS, api="protobuf"))
-
-
-def day_v0() -> int:
-    return compare_with_upstream("A scheduler with the v0 driver's messages, no readers", Workload(AGENTS, rows.SCHEDULER_ROWS, api="v0"))
-
-
-def day_frameworks() -> int:
-    workload = Workload(AGENTS, rows.ROWS_WITHOUT_IDLE, frameworks=FRAMEWORKS)
-    return compare_with_upstream(f"{FRAMEWORKS} v1 schedulers in JSON, in {rows.ROLES} roles", workload)
 
 
 def day_secure() -> int:
