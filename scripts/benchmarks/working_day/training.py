@@ -11,7 +11,7 @@ VARIANTS = {
     "JSON": Workload(AGENTS, rows.ROWS_WITHOUT_IDLE, frameworks=10),
     "protobuf": Workload(AGENTS, rows.SCHEDULER_ROWS, api="protobuf"),
     "v0 driver": Workload(AGENTS, rows.SCHEDULER_ROWS, api="v0"),
-    "secured": Workload(AGENTS, secure=True),
+    "secured": Workload(AGENTS, rows.ROWS_WITHOUT_IDLE, secure=True),
 }
 
 
