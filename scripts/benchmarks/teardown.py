@@ -3,6 +3,7 @@ import contextlib
 import statistics
 import time
 
+from harness import messages
 from harness.cluster import Daemon
 from harness.load import payloads
 from harness.load.clients import HttpScheduler
@@ -29,7 +30,7 @@ COSTS = [f"CPU time with {size:,} unreachable agents, ms" for size in SIZES]
 GROWTH = "Growth, %"
 METHOD = f"""
 Each figure is the median of {len(TORN_DOWN)} frameworks, each with one task on a connected agent.
-Each unreachable agent has one task of each of {len(OTHERS)} other frameworks."""
+Each unreachable agent has a task and an executor of each of {len(OTHERS)} other frameworks."""
 
 
 def wait_for_metric(master: Daemon, name: str, value: int) -> None:
@@ -40,9 +41,19 @@ def wait_for_metric(master: Daemon, name: str, value: int) -> None:
     eventually(reached, PATIENCE, f"{name} is {value}", interval=0.5)
 
 
+def encoded_executors() -> bytes:
+    """The master keeps a record of each, in case its agent returns."""
+    executors = [
+        dict(executor_id={"value": "e"}, framework_id={"value": owner}, command={"value": "./e"},
+             resources=messages.resources(0.1, 32, role="web"))
+        for owner in OTHERS
+    ]
+    return messages.encode(messages.internal("ReregisterSlaveMessage", executor_infos=executors))
+
+
 def add_unreachable_agents(master: Daemon, count: int) -> None:
     """The agents register with their tasks, and respond to no ping."""
-    template = payloads.reregistration("lost", OTHERS, stateful=False)
+    template = payloads.reregistration("lost", OTHERS, stateful=False) + encoded_executors()
 
     with contextlib.closing(Peer()) as peer:
         for number in range(1, count + 1):

@@ -2,7 +2,9 @@
 
 use master_core::ids::{FrameworkId, TaskId};
 use master_core::state::Framework;
-use outcomes::{Cause, Check, Examination, Observation, Question, RECOVERY_SECONDS, Subject, Verdict};
+use outcomes::{
+    Cause, Check, Examination, Observation, Question, RECOVERY_SECONDS, Subject, Verdict,
+};
 
 use super::evidence::{Evidence, Object};
 use super::observation::observe;
@@ -140,7 +142,8 @@ impl<'a> Work<'a> {
             self.evidence(Cause::Stalled),
             "Run 'mesos task show TASK' and 'mesos task logs TASK' to see what the task waits for.",
         );
-        let replicas = self.checks()
+        let replicas = self
+            .checks()
             .filter(|check| check.question == Question::Replicas);
         let caveat = if self.scene.state.recovered_agents.is_empty() {
             ""
