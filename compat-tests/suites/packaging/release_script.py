@@ -22,6 +22,7 @@ STAND_INS = {
     "install-release-dependencies": "",
     "packaging/toolchain": "",
     "packaging/base-system": "",
+    "packaging/build-guided-master": "",
     "packaging/wheels": 'echo wheel >"$1/mesos.whl"',
     "packaging/image.py": 'echo image >"$2"',
     "package": r"""version=$(scripts/packaging/version)
