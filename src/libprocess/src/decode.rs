@@ -66,6 +66,13 @@ pub enum Sender {
     Named(String),
 }
 
+impl Sender {
+    pub(crate) fn is_executor(&self) -> bool {
+        let (Self::Known(Upid { id: name, .. }) | Self::Named(name)) = self;
+        name.starts_with("executor(")
+    }
+}
+
 /// A message as it was received.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Incoming {

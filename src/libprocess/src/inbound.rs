@@ -122,6 +122,8 @@ struct Connection {
     has_delivered: bool,
     /// The session is new, and has had no registration yet.
     may_be_successor: bool,
+    /// Executors never continue a session, and an agent must not keep one for each ended task.
+    is_executor: bool,
     _listing: Option<crate::accepted::Listing>,
     /// The last sender whose host name was resolved.
     resolved: Option<(String, Upid)>,
@@ -151,6 +153,7 @@ impl Connection {
             behind: None,
             has_delivered: false,
             may_be_successor: false,
+            is_executor: false,
             _listing: None,
             resolved: None,
         }
@@ -176,7 +179,9 @@ impl Connection {
     }
 
     fn interrupt(&mut self, interruption: Interruption) {
-        if let Some(member) = self.member.take() {
+        if let Some(member) = self.member.take()
+            && !self.is_executor
+        {
             member.interrupt(interruption);
         }
     }
@@ -340,6 +345,7 @@ impl Connection {
             let joined = self.node.sessions.join(requested);
             greeting = (!self.decoder.may_be_proxied()).then_some(joined.1);
             self.may_be_successor = requested != Some(joined.0.position);
+            self.is_executor = first.from.is_executor();
             joined.0
         });
         // A probe does not wait for an old connection that is held back by a full mailbox.

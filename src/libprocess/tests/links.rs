@@ -330,8 +330,12 @@ async fn a_process_that_starts_during_a_redial_breaks_the_link_and_gets_no_messa
 
 /// Opens a connection with a probe. Returns it with the ID of its session.
 async fn join(node: &Node, position: &str) -> (Raw, String) {
+    join_as("a@127.0.0.1:1", node, position).await
+}
+
+async fn join_as(sender: &str, node: &Node, position: &str) -> (Raw, String) {
     let mut raw = Raw::connect(node).await;
-    raw.say(post("a@127.0.0.1:1", "x", "__probe__", position.as_bytes())).await;
+    raw.say(post(sender, "x", "__probe__", position.as_bytes())).await;
     let answer = raw.until("a greeting", |seen| seen.ends_with(b"\r\n\r\n")).await;
     let greeting = answer.split_once("Libprocess-Link: ").unwrap().1;
     (raw, greeting.split(' ').nth(1).unwrap().to_owned())
@@ -374,4 +378,19 @@ async fn a_stranger_who_names_the_same_sender_does_not_affect_its_session() {
     }
     send_numbered(&mut genuine, 0..1).await;
     assert_eq!(message(&mut inbox).await.name, "0");
+}
+
+#[tokio::test]
+async fn the_session_of_a_closed_connection_is_kept_for_a_driver_but_not_for_an_executor() {
+    let node = node().await;
+    let _inbox = node.spawn_process("x").unwrap();
+
+    for (id, is_kept) in [("scheduler-1", true), ("executor(1)", false)] {
+        let (mut raw, session) = join_as(&format!("{id}@127.0.0.1:1"), &node, "").await;
+        raw.stream.shutdown().await.unwrap();
+        raw.closed().await;
+
+        let (_raw, continued) = join(&node, &format!("{session} 0")).await;
+        assert_eq!(continued == session, is_kept, "{id}");
+    }
 }
