@@ -103,8 +103,11 @@ def test_cargo_installs_all_that_the_readme_needs(request, tmp_path):
 
 
 @long
-@pytest.mark.skipif(not shutil.which("debootstrap"), reason="not installed: debootstrap")
 def test_five_fresh_machines_become_a_cluster_that_is_upgraded_and_locked(deb, boot, daemons):
+    # Not a marker, whose reason would hide that of `long` and fail a short run with --strict.
+    if not shutil.which("debootstrap"):
+        pytest.skip("not installed: debootstrap")
+
     system = subprocess.run([REPOSITORY / "scripts/packaging/base-system"], check=True, capture_output=True, text=True).stdout.strip()
     daemons(ZooKeeper(port=2181, more="clientPortAddress=0.0.0.0\n")).start()
     hosts = [boot(name, system) for name in NAMES]
