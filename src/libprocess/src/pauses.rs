@@ -62,11 +62,12 @@ impl Pauses {
     pub(crate) fn take(&self) -> Vec<Pause> {
         let mut records = lock(&self.0);
         let mut all = records.ended.replace(Vec::new()).unwrap_or_default();
+        let now = Instant::now();
         let current = records.current.iter();
         all.extend(current.map(|(&(node, _), &(since, shared))| Pause {
             node,
             shared,
-            length: since.elapsed(),
+            length: now - since,
         }));
         all
     }
