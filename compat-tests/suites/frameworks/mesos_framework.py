@@ -69,8 +69,13 @@ def test_a_killed_scheduler_finds_its_id_and_its_tasks_in_zookeeper(cluster, sta
     first.kill()
     second = start("keeps", tasks, **state)
     assert second.wait("subscribed")["frameworkId"] == id
-    told = second.wait_updates("kept", "TASK_RUNNING", 2)
-    assert {s["task_id"]["value"] for s in told} == running and {s["reason"] for s in told} == {"REASON_RECONCILIATION"}
+
+    # One task can have two updates before the other has its first.
+    def reconciled():
+        told = second.updates("kept", "TASK_RUNNING")
+        return {s["task_id"]["value"] for s in told if s.get("reason") == "REASON_RECONCILIATION"}
+
+    eventually(lambda: reconciled() == running, 30, "both tasks are reconciled")
     assert {t["id"] for t in framework(cluster, id)["tasks"]} == running
     second.call("teardown")
     eventually(lambda: not framework(cluster, id)["active"], what="torn down")
