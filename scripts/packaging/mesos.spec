@@ -1,5 +1,7 @@
-# The files of the Debian package, where systems of RPM have them. scripts/package defines `tree` and `mesos_version`.
+# The files of the Debian package, where systems of RPM have them.
+# scripts/package defines `tree`, `mesos_epoch` and `mesos_version`.
 Name: mesos
+Epoch: %{mesos_epoch}
 Version: %{mesos_version}
 Release: 1
 Summary: Cluster manager, a drop-in replacement of Apache Mesos 1.11.0

@@ -100,7 +100,7 @@ add apache
 {version[kind]} | grep -Ex '1.11.0[+]rust[0-9]{{8}}'
 echo 3 >/etc/mesos-master/quorum
 {upgrade[kind]} ours.{kind}
-{version[kind]} | grep -Ex '1.11.0[+]rustv{(REPOSITORY / "RELEASE").read_text().strip()}[+][0-9]{{8}}'
+{version[kind]} | grep -Ex '(1:)?1.11.0[+]rustv{(REPOSITORY / "RELEASE").read_text().strip()}[+][0-9]{{8}}'
 grep -qx 3 /etc/mesos-master/quorum
 grep -qx '# apache' /usr/lib/libmesos-1.11.0.so
 test -x /usr/sbin/mesos-agent -a -e /usr/lib/libmesos.so -a -e /usr/local/lib/libmesos.so

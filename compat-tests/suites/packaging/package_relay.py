@@ -2,25 +2,13 @@
 
 import pytest
 
-from suites.packaging.support.package_managers import REQUIREMENTS, packages, run  # noqa: F401
+from suites.packaging.support.package_managers import BUILD, REQUIREMENTS
+from suites.packaging.support.package_managers import packages, run  # noqa: F401
 
 pytestmark = [pytest.mark.ours_only("the package is ours"), *REQUIREMENTS]
 #: `theirs` has no relay. `older` has one, and no script that keeps it.
-OTHER_PACKAGES = r"""
+OTHER_PACKAGES = BUILD + """
 relay=/usr/libexec/mesos/mesos-tls-relay
-build() { # name, version, file
-  install -D /bin/true $1/$3
-  if [ -e ours.deb ]; then
-    printf '%s\n' 'Package: mesos' "Version: $2" 'Architecture: all' 'Maintainer: none' \
-      'Description: none' | install -D -m 644 /dev/stdin $1/DEBIAN/control
-    dpkg-deb -Znone --build $1 $1.deb
-  else
-    printf '%s\n' 'Name: mesos' "Version: $2" 'Release: 1' 'Summary: none' 'License: none' \
-      %description %install "cp -a $PWD/$1/usr %{buildroot}" %files /usr/libexec/mesos >spec
-    rpmbuild --quiet -bb -D "_rpmdir $PWD" -D "_rpmfilename $1.rpm" -D '_build_id_links none' \
-      -D '__os_install_post %{nil}' spec
-  fi
-}
 build theirs 1.11.0 /usr/libexec/mesos/mesos-executor
 build older 1.11.0+rustv0.6.0 $relay
 has_our_relay() {

@@ -161,7 +161,7 @@ def run_readme_example(machine, programs="/usr/bin"):
 
 def test_a_fresh_installation_runs_the_examples_of_the_readme_and_the_manual(release, build, debian, zookeeper):
     install(debian, release / "apt")
-    assert debian.run("dpkg-query --show mesos").split() == ["mesos", build["version"]]
+    assert debian.run("dpkg-query --show mesos").split() == ["mesos", f"1:{build['version']}"]
     assert f"Mesos in Rust {build['release']}," in debian.run("mesos-master --version >/dev/null")
     assert debian.run("systemctl is-active mesos-master mesos-agent || true").split() == ["inactive"] * 2
     run_readme_example(debian)

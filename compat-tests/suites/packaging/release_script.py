@@ -28,7 +28,7 @@ STAND_INS = {
     "package": r"""version=$(scripts/packaging/version)
         if [ $1 = --portable=x86_64 ]; then architecture=amd64; else architecture=arm64; fi
         mkdir -p target/tree/DEBIAN
-        printf 'Package: mesos\nVersion: %s\nArchitecture: %s\nMaintainer: m\nDescription: d\n' $version $architecture >target/tree/DEBIAN/control
+        printf 'Package: mesos\nVersion: 1:%s\nArchitecture: %s\nMaintainer: m\nDescription: d\n' $version $architecture >target/tree/DEBIAN/control
         echo original >target/tree/file
         dpkg-deb -Znone --build target/tree "${!#}" >/dev/null
         echo ${@:1:$#-1} >>../builds
@@ -220,8 +220,9 @@ def test_a_second_run_keeps_earlier_versions_only_on_request(publisher):
     publisher.set_release("0.10.0")
     publisher.release("--previous=www/the release")
     assert publisher.version in publisher.download()[0][0]
-    assert earlier in publisher.download(f"mesos={earlier}")[0][0]
-    assert [path.parent.name for path in publisher.files() if earlier in path.name] == ["pool"]
+    assert earlier in publisher.download(f"mesos=1:{earlier}")[0][0]
+    (kept,) = [path for path in publisher.files() if earlier in path.name]
+    assert kept.match(f"pool/mesos_{earlier}_*.deb")
     publisher.release()
     assert [path for path, content in publisher.files().items() if content and earlier.encode() in content] == []
 

@@ -17,6 +17,22 @@ TOOLS = {
     "deb": "add() { dpkg --force-depends --force-confold --force-unsafe-io --no-triggers -i $1.deb; }; remove() { dpkg --no-triggers -r mesos; }",
     "rpm": "add() { rpm -U --nodeps --oldpackage --replacepkgs $1.rpm; }; remove() { rpm -e mesos; }",
 }
+#: A shell function that makes another package named mesos, with one file.
+BUILD = r"""
+build() { # name, version, file
+  install -D /bin/true $1/$3
+  if [ -e ours.deb ]; then
+    printf '%s\n' 'Package: mesos' "Version: $2" 'Architecture: all' 'Maintainer: none' \
+      'Description: none' | install -D -m 644 /dev/stdin $1/DEBIAN/control
+    dpkg-deb -Znone --build $1 $1.deb
+  else
+    printf '%s\n' 'Name: mesos' "Version: $2" 'Release: 1' 'Summary: none' 'License: none' \
+      %description %install "cp -a $PWD/$1/usr %{buildroot}" %files /usr/libexec/mesos >spec
+    rpmbuild --quiet -bb -D "_rpmdir $PWD" -D "_rpmfilename $1.rpm" -D '_build_id_links none' \
+      -D '__os_install_post %{nil}' spec
+  fi
+}
+"""
 
 
 @pytest.fixture(scope="module")

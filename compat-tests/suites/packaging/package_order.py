@@ -1,0 +1,30 @@
+"""Package managers rank our package above every one of Apache Mesos."""
+
+import pytest
+
+from suites.packaging.support.package_managers import BUILD, REQUIREMENTS
+from suites.packaging.support.package_managers import packages, run  # noqa: F401
+
+pytestmark = [pytest.mark.ours_only("the package is ours"), *REQUIREMENTS]
+ONLY_UPGRADE = {
+    "deb": "dpkg --refuse-downgrade --force-depends --force-unsafe-io --no-triggers -i ours.deb",
+    "rpm": "rpm -U --nodeps ours.rpm",
+}
+
+
+@pytest.mark.parametrize("kind", ["deb", "rpm"])
+def test_it_upgrades_a_build_of_apaches_main_branch_and_rolls_back(run, kind):  # noqa: F811
+    run(kind, f"""{BUILD}
+build theirs 1.12.0 /usr/libexec/mesos/mesos-executor
+add theirs
+{ONLY_UPGRADE[kind]}
+test -x /usr/bin/mesos-preflight
+
+add theirs
+test ! -e /usr/bin/mesos-preflight
+cmp /usr/libexec/mesos/mesos-executor /bin/true
+""")
+
+
+def test_file_names_have_no_epoch(packages):  # noqa: F811
+    assert len(list(packages.glob("mesos[-_]1.11.0+rustv*"))) == 2
