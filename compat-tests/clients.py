@@ -205,13 +205,14 @@ CLIENTS = {
                                                            "native_frameworks", "python_neighbors"]),
     "gevent and eventlet": (coroutines, ["python_neighbors"]),
     "toil": (toil, ["toil"]),
-    "OpenSSL 1.0": (openssl, ["tls", "executor_tokens"]),
+    "OpenSSL 1.0": (openssl, ["tls", "executor_tokens", "portable_openssl"]),
 }
 if os.environ.get("COMPAT_LONG"):
     CLIENTS |= {
         "Apache Mesos 1.4 to 1.10": (older_releases, ["older_releases", "migration_gate"]),
         "Ansible": (ansible, ["fleet_playbook", "fleet_playbook_stops", "rehearsal"]),
-        "the toolchain for portable packages": (portable_tools, ["portable_packages"]),
+        "the toolchain for portable packages": (
+            portable_tools, ["portable_packages", "portable_openssl"]),
         "DPark": (dpark, ["dpark"]),
         "task-processing": (task_processing, ["task_processing"]),
         "Airflow": (airflow, ["airflow"]),

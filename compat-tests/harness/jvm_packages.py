@@ -72,9 +72,17 @@ def pypi(minors: tuple[int, ...], requirement: str, *more: str) -> pathlib.Path:
     return cached(f"{name}-venv", "python3", lambda _: clients.virtual_environment(name, minors, requirement, *more))
 
 
+def conda_jdk(version: str) -> pathlib.Path:
+    """The prefix of conda-forge's OpenJDK."""
+    def install(target: pathlib.Path) -> None:
+        channel = ["--override-channels", "-c", "conda-forge"]
+        clients.run("micromamba", "create", "-q", "-y", "-p", target, *channel, package)
+
+    package = f"openjdk={version}"
+    return cached(f"openjdk-{version}", "micromamba", install)
+
+
 def java_11() -> pathlib.Path:
     """JAVA_HOME for programs that Java 17 breaks: JAVA11_HOME, the system's, or conda-forge's."""
-    def install(target: pathlib.Path) -> None:
-        clients.run("micromamba", "create", "-q", "-y", "-p", target, "--override-channels", "-c", "conda-forge", f"openjdk={OPENJDK}")
     found = os.environ.get("JAVA11_HOME") or next(pathlib.Path("/usr/lib/jvm").glob("java-11-*"), None)
-    return pathlib.Path(found) if found else cached(f"openjdk-{OPENJDK}", "micromamba", install) / "lib/jvm"
+    return pathlib.Path(found) if found else conda_jdk(OPENJDK) / "lib/jvm"

@@ -1,52 +1,28 @@
-"""`scripts/package --portable`: what its packages need, and tasks on glibc 2.17 and on aarch64.
+"""`scripts/package --portable`: what its packages need, and tasks on glibc 2.17 and on aarch64."""
+# ruff: noqa: F811
 
-The programs are built here, unoptimized unless COMPAT_PORTABLE_PROFILE names another profile."""
-
-import functools
 import json
-import os
 import pathlib
 import re
 import shutil
 import ssl
-import subprocess
 
 import pytest
 from harness import cluster as clusters, privileges
 from harness import http
 from harness.batch import Batch
-from harness.cluster import CACHE, REPOSITORY, plain_environment
 from harness.long import long
 from harness.package_notices import assert_has_notices
+from suites.packaging.support.portable import TOOLCHAIN, has_toolchain, output
+from suites.packaging.support.portable import packages  # noqa: F401
 
-TOOLCHAIN = CACHE / "portable-toolchain"
 pytestmark = [long, pytest.mark.ours_only("the package is ours"),
               privileges.needs(privileges.MOUNTS),
               pytest.mark.skipif(not all(map(shutil.which, ["rpmbuild", "busybox", "openssl"])), reason="not installed: rpm, busybox or openssl"),
-              pytest.mark.skipif(not (TOOLCHAIN / "packages").exists(), reason="no portable toolchain: compat-tests/clients.py says why")]
+              has_toolchain]
 #: What rpm 4.11 of CentOS 7 supports.
 RPM_FEATURES = {"CompressedFileNames", "FileDigests", "PayloadFilesHavePrefix", "PayloadIsXz", "PartialHardlinkSets"}
 GLIBC = r"(ld-linux-[-\w]+|lib(c|dl|m|pthread|rt|util|gcc_s))\.so"
-
-
-def output(*command, **more):
-    done = subprocess.run([str(word) for word in command], capture_output=True, text=True, **more)
-    assert done.returncode == 0, (command, done.stderr[-3000:])
-    return done.stdout
-
-
-@pytest.fixture(scope="module")
-def packages(tmp_path_factory):
-    """packages(machine): the files by their last suffix."""
-    @functools.cache
-    def make(machine):
-        profile = os.environ.get("COMPAT_PORTABLE_PROFILE", "dev")
-        environment = plain_environment() | {"PACKAGE_COMPRESSION": "none"}
-        options = [f"--portable={machine}", f"--profile={profile}"]
-        made = output(REPOSITORY / "scripts/package", *options, tmp_path_factory.mktemp(machine), env=environment)
-        return {pathlib.Path(path).suffix: path for path in made.split()}
-
-    return make
 
 
 def libgcc(machine):

@@ -10,6 +10,7 @@
 
 mod ciphers;
 mod config;
+pub mod engines;
 mod expiry;
 mod handshake;
 mod host_cas;

@@ -14,6 +14,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use daemon::forks::Daemon;
 use libprocess::Config;
+use libprocess::tls::engines::has_unsupported_engines;
 use libprocess::tls::trial::{Target, Trial, TrialError};
 use libprocess::tls::{RefusalKind, Tls, TlsConfig};
 use stout::Release;
@@ -26,6 +27,10 @@ use crate::migrate::build;
 
 /// Each handshake takes a descriptor.
 const MOST_AT_ONCE: usize = 128;
+
+const NO_ENGINES: &str = "OpenSSL's configuration file sets 'engines', which this build's OpenSSL \
+    does not support. It also ignores the settings after that line. Replace the engine with a \
+    provider, or build the package without --portable on a system with OpenSSL 3";
 
 /// A description such as "the agent at 10.0.0.1:5051", and a handshake with that peer.
 type PeerTrial = (String, Trial);
@@ -63,6 +68,10 @@ impl Check {
     /// `None` if TLS is off, or its settings cannot be loaded.
     pub fn new(place: &Place, rollback_to: Option<Release>, report: &mut Report) -> Option<Check> {
         let config = rollback::check(settings()?, "LIBPROCESS_SSL_CIPHERS", rollback_to, report);
+        if rollback_to.is_none() && has_unsupported_engines() {
+            report.problem(NO_ENGINES);
+        }
+
         if let Err(error) = Tls::new(&config) {
             report.problem(error);
             return None;
