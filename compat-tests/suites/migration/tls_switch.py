@@ -14,7 +14,8 @@ from harness.long import long
 from harness.ports import free_port
 from harness.preflight import preflight
 from suites.migration.support.migrate import Migrate
-from suites.migration.support.tls_settings import (
+from harness.tls_settings import (
+    CA,
     Pki,
     let_harness_connect,
     start_agent,
@@ -388,3 +389,29 @@ def test_tools_accept_the_name_or_the_address_in_one_handshake(daemons, pki, mon
     assert "1 of 1 master and 2 of 3 agents" in migrate.output("plan")
     agents.pop("wrong").wait_logged("Failed to accept")
     assert not any("Failed to accept" in daemon.log() for daemon in [master, *agents.values()])
+
+
+@ours
+@pytest.mark.needs("mesos", "mesos-migrate")
+def test_the_common_name_counts_only_without_dns_names(daemons, monkeypatch, tmp_path):
+    pki = Pki(tmp_path, issuer={"extensions": f"{CA}\nnameConstraints=excluded;DNS:excluded.test"})
+    settings = pki.issue() | variables(verify_cert=0)
+    let_harness_connect(monkeypatch, settings)
+    master = start_master(daemons, "ours", settings)
+
+    alternative_names = {
+        "accepted.test": "IP:10.0.0.1",
+        "final-dot.test.": "IP:127.0.0.1",
+        "overridden.test": "DNS:other.test",
+        "excluded.test": "IP:10.0.0.1",
+    }
+    agents = {}
+    for name, names in alternative_names.items():
+        own = pki.issue(name, name, extensions=f"subjectAltName={names}")
+        agents[name] = start_agent(daemons, "ours", master, own, hostname=name)
+        agents[name].wait_registered()
+
+    migrate = Migrate(tmp_path, f"localhost:{master.port}", f"--ca={pki.directory}/cas.pem")
+    assert "1 of 1 master and 2 of 4 agents" in migrate.output("plan")
+    for name in ("overridden.test", "excluded.test"):
+        agents[name].wait_logged("Failed to accept")

@@ -10,7 +10,7 @@ from harness import jvm_packages
 from harness.cluster import REPOSITORY, plain_environment
 from harness.long import long
 from harness.ports import free_port
-from suites.migration.support.tls_settings import Pki, let_harness_connect, variables
+from harness.tls_settings import Pki, let_harness_connect, variables
 from suites.packaging.support.portable import has_toolchain, output, packages  # noqa: F401
 
 pytestmark = [long, pytest.mark.ours_only("the package is ours"), has_toolchain]

@@ -9,6 +9,7 @@
 //! Upstream: `3rdparty/libprocess/src/openssl.cpp`, `src/ssl/openssl_socket.cpp`, `src/posix/libevent`.
 
 mod ciphers;
+mod common_name;
 mod config;
 pub mod engines;
 mod expiry;
@@ -132,6 +133,7 @@ impl Tls {
                 let _ = context.load_verify_locations(Some(file), None);
             }
             context.set_verify_depth(config.verification_depth);
+            common_name::use_without_dns_names(&mut context);
         }
         if let (Some(certificate), Some(key)) = (&config.cert_file, &config.key_file) {
             let loaded = context.set_certificate_chain_file(certificate);

@@ -31,9 +31,12 @@ impl<'a> ServerName<'a> {
     pub(super) fn require(self, ssl: &mut Ssl, ip: Option<IpAddr>) -> io::Result<()> {
         match (self, ip) {
             (Self::Advertised(name), Some(ip)) => {
-                ssl.param_mut().set_host(name)?;
                 ssl.param_mut().set_ip(ip)?;
-                allow_one_mismatch(ssl);
+
+                // OpenSSL 4 refuses some names, such as one that ends with a dot.
+                if ssl.param_mut().set_host(name).is_ok() {
+                    allow_one_mismatch(ssl);
+                }
             }
             (Self::Requested(name) | Self::Advertised(name), _) => {
                 ssl.param_mut().set_host(name)?

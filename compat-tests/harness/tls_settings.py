@@ -7,8 +7,9 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from harness import cluster as clusters
-from harness import http
+
+from . import cluster as clusters
+from . import http
 
 CA = "basicConstraints=critical,CA:TRUE\nkeyUsage=keyCertSign"
 Variables = dict[str, str]
