@@ -3,7 +3,6 @@
 import contextlib
 import os
 import shutil
-import subprocess
 
 import pytest
 
@@ -149,9 +148,6 @@ def test_a_task_that_started_unflushed_survives_a_rollback_a_prune_and_an_upgrad
         pytest.skip("COMPAT_RELEASED is not set: scripts/compat sets it")
 
     def switch_to(build):
-        if build == "released":
-            # The documented step before a rollback to 0.5.0, which would otherwise hide the mounts of running tasks.
-            subprocess.run(["mount", "--rbind", site.agent.work_dir, site.agent.work_dir], check=True)
         machine.replace(build)
         site.agent = machine.agent
 
