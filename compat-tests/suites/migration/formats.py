@@ -7,6 +7,7 @@ import types
 import pytest
 
 from formats import access, cluster as clusters, containers as boxes, leftovers, pulls, xfs
+from formats import outdated
 from formats.machine import HOME, own_network, unpack, why_not
 from harness import http
 from harness.cgroups import disposable
@@ -14,7 +15,7 @@ from harness.linux_agent import LinuxAgent
 from harness.messages import make
 from harness.pid_scheduler import PidScheduler
 from harness.resource_provider import disks, subscribed
-from harness.scripted_registry import Registry, digest, ranged
+from harness.scripted_registry import Registry, container, digest, ranged
 from harness.storage import find, perform
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
@@ -267,6 +268,33 @@ def test_half_a_download_is_resumed_and_an_unflushed_layer_is_kept_until_a_reboo
     finally:
         machine.kill()
         boxes.remove_groups(pulls.ROOT)
+
+
+@pytest.mark.skipif(bool(boxes.why_not()), reason=str(boxes.why_not()))
+@pytest.mark.parametrize("format", formats_with("outdated"))
+def test_an_outdated_image_is_not_used_and_is_kept_as_long_as_its_name(opened, format):
+    machine, about = opened(format, "outdated")
+    old_layer = machine.directory / "agent/store/layers" / digest(outdated.OLD)
+    public = container(about["image"])
+
+    def prune(*excluded):
+        call = {"type": "PRUNE_IMAGES", "prune_images": {"excluded_images": excluded}}
+        assert http.post_json(site.agent.address, "/api/v1", call).status == 200
+
+    try:
+        machine.master()
+        site = LinuxAgent(machine.agent("agent", cgroups_root=outdated.ROOT))
+        with Registry(pulls.REGISTRY_PORT) as empty_registry:
+            site.run("grep new /file", container(about["image"], config=outdated.LOGIN))
+            assert not empty_registry.requests
+            assert "404" in site.refusal(public)
+
+        prune(public["mesos"]["image"])
+        assert old_layer.exists()
+        eventually(lambda: prune() or not old_layer.exists(), 60, "the old layer is pruned")
+    finally:
+        machine.kill()
+        boxes.remove_groups(outdated.ROOT)
 
 
 @pytest.mark.skipif(bool(boxes.why_not()), reason=str(boxes.why_not()))
