@@ -122,7 +122,9 @@ def test_each_architecture_is_compiled_once_and_apt_accepts_its_package(publishe
     ]
     for architecture in ("amd64", "arm64"):
         files, output = publisher.download(architecture=architecture)
-        assert files == [f"mesos_{publisher.version}_{architecture}.deb"] and "W: " not in output, output
+        # apt itself puts the epoch into the name of its copy.
+        assert files == [f"mesos_1%3a{publisher.version}_{architecture}.deb"], output
+        assert "W: " not in output
     assert_checksums_are_signed_and_complete(publisher.out, key.public)
     assert (publisher.out / "apt" / KEYRING).read_bytes() == key.public.read_bytes()
     assert f"commit={publisher.shell('git rev-parse HEAD')}\n" in (publisher.out / "build-info.txt").read_text()
