@@ -96,7 +96,9 @@ def old_system(packages, tmp_path):
     shutil.copy(libgcc("x86_64"), root / "lib64")
     (root / "bin").mkdir()
     shutil.copy(shutil.which("busybox"), root / "bin/sh")
-    for name, text in {"passwd": "root:x:0:0::/:/bin/sh", "group": "root:x:0:", "hosts": "127.0.0.1 localhost", "nsswitch.conf": ""}.items():
+    files = {"passwd": "root:x:0:0::/:/bin/sh", "group": "root:x:0:",
+             "hosts": "127.0.0.1 localhost", "nsswitch.conf": "hosts: files"}
+    for name, text in files.items():
         (root / "etc" / name).write_text(f"{text}\n")
     clusters.SCRATCH.mkdir(parents=True, exist_ok=True)
     script = f"""for path in /proc /sys /dev {clusters.SCRATCH}; do mkdir -p {root}$path; mount --rbind $path {root}$path; done
