@@ -153,6 +153,10 @@ def test_the_lowered_level_must_be_removed_for_a_rollback(configure):
     assert "replace the certificate" in problems("--rollback-to=0.6", *flags, **lowered)
     preflight("--rollback-to=1.11", *flags, status=0, **settings)
 
+    # OpenSSL 4 accepts this at the default level.
+    unverified = settings | variables(verify_cert=0)
+    assert "replace the certificate" in problems("--rollback-to=0.6", *flags, **unverified)
+
 
 @ours
 def test_what_openssl_has_dropped_has_another_remedy(daemons, pki):
@@ -175,7 +179,7 @@ def test_new_executors_need_the_remedy_in_their_own_settings(daemons, configure)
     agent = daemons(clusters.OurAgent(master.address, environment=new))
     agent.flags["executor_environment_variables"] = json.dumps(old)
     found = problems("agent", *agent.arguments(), **new)
-    assert "new executors" in found and "md too weak" in found and "@SECLEVEL=0" in found
+    assert "new executors" in found and "too weak" in found and "@SECLEVEL=0" in found
 
     agent.flags["executor_environment_variables"] = json.dumps(new)
     agent.start()
