@@ -9,8 +9,8 @@ use std::ptr::null_mut;
 
 use foreign_types::ForeignTypeRef as _;
 use openssl::ssl::SslContextBuilder;
-use openssl::x509::X509Ref;
 use openssl::x509::verify::{X509CheckFlags, X509VerifyParamRef};
+use openssl::x509::{GeneralNameRef, X509Ref};
 
 type Verifier = unsafe extern "C" fn(store: *mut c_void, data: *mut c_void) -> c_int;
 
@@ -43,5 +43,13 @@ unsafe extern "C" fn verify(store: *mut c_void, _: *mut c_void) -> c_int {
 
 fn has_dns_name(certificate: &X509Ref) -> bool {
     let names = certificate.subject_alt_names();
-    names.iter().flatten().any(|name| name.dnsname().is_some())
+    names.iter().flatten().any(is_dns_name)
+}
+
+/// `GeneralNameRef::dnsname` would overlook a name that is not valid UTF-8.
+fn is_dns_name(name: &GeneralNameRef) -> bool {
+    const GEN_DNS: c_int = 2;
+
+    // SAFETY: the reference guarantees a valid structure.
+    unsafe { (*name.as_ptr()).type_ == GEN_DNS }
 }
