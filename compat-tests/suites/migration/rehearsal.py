@@ -17,6 +17,7 @@ from harness.long import long, long_with
 from suites.migration.support import agent_hosts, postgres, rehearsal_files, secured_fleet, switches
 from suites.migration.support.agent_hosts import LAYOUTS
 from suites.migration.support.databases import Databases
+from suites.migration.support.upgrade_guide import UpgradeGuide
 from harness.fleet import ANSIBLE, HELPERS
 
 REASON = cni.why_not() or dockerd.why_not() or (None if postgres.SERVER else "not installed: postgresql")
@@ -199,6 +200,24 @@ def test_a_secured_cluster_upgrades_0_6_0_and_returns_to_it_and_to_apache(packag
 
         cluster.migrate("ours")
         databases.check("after the last migration")
+        databases.restart_and_count()
+
+
+@long
+def test_a_secured_cluster_follows_the_manual_from_0_6_0_and_back(package_0_6_0, fleet):
+    cluster, databases = fleet(["root-disk"], secured=True)
+    guide = UpgradeGuide(cluster)
+    with contextlib.closing(databases):
+        cluster.start("0.6.0")
+        databases.add()
+
+        guide.prepare()
+        guide.upgrade()
+        databases.check("after the upgrade")
+
+        databases.add()
+        guide.roll_back()
+        databases.check("after the rollback")
         databases.restart_and_count()
 
 

@@ -30,7 +30,6 @@ from suites.packaging.support.signing_keys import KEYRING, assert_checksums_are_
 pytestmark = [long, pytest.mark.ours_only("the release is ours"),
               privileges.needs(privileges.MOUNTS)]
 CODENAMES = {"11": "bullseye", "12": "bookworm", "13": "trixie"}
-COMMIT_0_5_0 = "ff4c47e5"
 INSTALL_PAGE = "docs/guides/install.md"
 PACKAGES_PAGE = "docs/reference/install.md"
 DISK = {"persistence": {"id": "rows"}, "volume": {"container_path": "data", "mode": "RW"}}
@@ -53,6 +52,10 @@ def blocks(page, language):
 def only(directory, pattern):
     (path,) = directory.glob(pattern)
     return path
+
+
+def last_release():
+    return output(REPOSITORY / "scripts/build-last-release", "--commit")
 
 
 def native_deb(directory):
@@ -85,7 +88,7 @@ def build(release):
 
 @pytest.fixture(scope="module")
 def earlier_package():
-    return pathlib.Path(output(REPOSITORY / "scripts/packaging/earlier-package", COMMIT_0_5_0))
+    return pathlib.Path(output(REPOSITORY / "scripts/packaging/earlier-package", last_release()))
 
 
 @pytest.fixture(scope="module", params=CODENAMES, ids=lambda number: f"debian{number}")
@@ -219,7 +222,9 @@ def remove_and_purge(machine):
     machine.run("test -s /etc/mesos-agent/attributes/rack; test -s /var/log/mesos/mesos-agent.INFO")
 
 
-def test_a_task_survives_an_upgrade_from_0_5_0_and_its_data_survives_a_purge(release, build, earlier_package, debian, zookeeper):
+def test_a_task_survives_an_upgrade_and_its_data_survives_a_purge(
+    release, build, earlier_package, debian, zookeeper
+):
     shutil.copy(earlier_package, debian.root / "srv")
     debian.run("apt install -y --no-install-recommends ./mesos_*.deb; rm mesos_*.deb")
     debian.write({"/etc/mesos-agent/resources": "cpus:2;mem:1024;disk:100;disk(dev):16"})
@@ -235,7 +240,8 @@ def test_a_task_survives_an_upgrade_from_0_5_0_and_its_data_survives_a_purge(rel
     batch.scheduler.close()
 
     install(debian, release / "apt")
-    assert all(commit.startswith(COMMIT_0_5_0) for commit in running_commits(debian)), "the package must not restart the daemons"
+    for commit in running_commits(debian):
+        assert commit.startswith(last_release()), "the package must not restart the daemons"
     assert_keeps_writing(debian, pid)
     for unit in ("mesos-master", "mesos-agent"):
         debian.run(f"systemctl restart {unit}")

@@ -146,9 +146,9 @@ def install(hosts):
 
 def upgrade(master1):
     """To the same package. The suite `release_install` starts from an earlier release."""
-    for label in "master1-snapshot", "all-upgrade", "master1-verify":
+    for label in "workstation-snapshot", "all-upgrade", "workstation-verify":
         one = step("guides/upgrade.md", label)
-        one.check(master1.run(one.script, 900))
+        one.check(master1.run(f"zk=$(</etc/mesos/zk)\n{one.script}", 900))
 
 
 def uninstall(agent):

@@ -1,0 +1,79 @@
+"""Upgrades a rehearsal's cluster from 0.6.0, and rolls it back, with the commands of the manual."""
+
+import os
+import shutil
+import subprocess
+
+from harness.cluster import BIN_DIR, plain_environment
+from harness.machines import Machine
+from harness.shown_output import step
+from suites.migration.support.switches import ByPlaybook, assert_runs
+
+PREPARE = "migration.md"
+UPGRADE = "guides/upgrade.md"
+ROLL_BACK = "guides/roll-back.md"
+
+
+def adapted(page: str, label: str, replacements: dict[str, str]) -> str:
+    """A block's commands, with the replacements that the page's text asks for."""
+    script = step(page, label).script
+    for example, value in replacements.items():
+        assert example in script, f"{page} no longer has {example}"
+        script = script.replace(example, value)
+    return script
+
+
+class UpgradeGuide:
+    def __init__(self, cluster: ByPlaybook) -> None:
+        self.home = cluster.fleet.directory
+        self.packages = cluster.packages
+        self.zk = cluster.zk
+        self.daemons = [(cluster.master, "master"), *((agent, "slave") for agent in cluster.agents)]
+
+    def on_workstation(self, script: str) -> str:
+        # The workstation has no hosts file for the manual's names.
+        script = script.replace("zk://zk1:2181,zk2:2181,zk3:2181/mesos", self.zk)
+        own = {"HOME": str(self.home), "PATH": f"{BIN_DIR}:{os.environ['PATH']}", "zk": self.zk}
+
+        done = subprocess.run(["bash", "-ec", script], cwd=self.home, env=plain_environment() | own,
+                              text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        assert done.returncode == 0, f"{script}\n{done.stdout}"
+        return done.stdout
+
+    def verify(self, page: str) -> None:
+        printed = self.on_workstation(step(page, "workstation-verify").script)
+        assert "PASSED: nothing was lost." in printed, printed
+
+    def give(self, machine: Machine, file: str, name: str) -> None:
+        shutil.copy(self.packages / file, machine.root / "srv" / name)
+
+    def prepare(self) -> None:
+        self.on_workstation(step(PREPARE, "workstation-plan").script)
+
+        for machine, _ in self.daemons:
+            self.give(machine, "ours.tar.gz", "mesos-new.tar.gz")
+            printed = machine.run(step(PREPARE, "all-unpack").script + step(PREPARE, "all").script)
+            assert "It would start here." in printed, printed
+
+    def upgrade(self) -> None:
+        for machine, daemon in self.daemons:
+            self.on_workstation(step(UPGRADE, "workstation-snapshot").script)
+
+            self.give(machine, "ours.deb", "mesos_1.11.0+rust-new.deb")
+            machine.run(adapted(UPGRADE, "all-upgrade", {"mesos-master": f"mesos-{daemon}"}))
+
+            self.verify(UPGRADE)
+            assert_runs(machine, daemon, self.packages / "ours.deb")
+
+    def roll_back(self) -> None:
+        for machine, daemon in reversed(self.daemons):
+            printed = machine.run(adapted(ROLL_BACK, "all-preflight", {"=1.11": "=0.6"}))
+            assert "It would start here" in printed, printed
+            self.on_workstation(step(ROLL_BACK, "workstation-snapshot").script)
+
+            self.give(machine, "0.6.0.deb", "earlier.deb")
+            names = {"mesos_1.11.0-*.deb": "earlier.deb", "mesos-slave": f"mesos-{daemon}"}
+            machine.run(adapted(ROLL_BACK, "back", names))
+
+            self.verify(ROLL_BACK)
+            assert_runs(machine, daemon, self.packages / "0.6.0.deb")
