@@ -161,6 +161,10 @@ def with_principal(message: Any, principal: str = FRAMEWORK) -> Any:
         copy.setdefault("principal", principal)
     if "persistence" in copy:
         copy["persistence"].setdefault("principal", principal)
+
+    # A resource provider makes the first reservation of its resources itself.
+    if "provider_id" in message and message.get("reservations"):
+        copy["reservations"][0] = message["reservations"][0]
     return copy
 
 
