@@ -13,7 +13,7 @@ import pytest
 
 from formats.machine import own_network
 from harness import dockerd, secured
-from harness.cgroups import why_not
+from harness.cgroups import V2, why_not
 from harness.chance import randomness
 from harness.cluster import ORACLE, oracle_environment
 from suites.containers.support.combinations import cases, expected, runner
@@ -50,7 +50,7 @@ def outcomes(request, target, docker_images, tmp_path_factory):
         item.callspec.params["case"] for item in request.session.items if item.module is request.module and "case" in item.fixturenames
     )
     agents = collections.defaultdict(list)
-    for kind in {target, "upstream"} if (ORACLE / "bin/python").exists() else {target}:
+    for kind in {target, "upstream"} if (ORACLE / "bin/python").exists() and not V2 else {target}:
         for case in selected:
             if kind == "ours" or not expected.fails_upstream(case):
                 agents[kind, str(runner.agent_flags(kind, case))].append(case)
@@ -62,6 +62,8 @@ def outcomes(request, target, docker_images, tmp_path_factory):
 def outcome(outcomes, target, case):
     if target == "upstream":
         oracle_environment()
+        if V2:
+            pytest.skip("Apache Mesos 1.11.0 does not support cgroups v2")
         if expected.fails_upstream(case):
             pytest.skip("accepted difference: 1.11.0 cannot run this task to its end")
     return outcomes[target, case]
