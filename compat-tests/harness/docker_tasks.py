@@ -11,7 +11,7 @@ import pytest
 
 from formats.machine import own_network
 
-from . import dockerd, secured
+from . import dockerd, messages, secured
 from .batch import Json
 from .cgroups import why_not
 from .cluster import BIN_DIR, CACHE, REPOSITORY
@@ -29,6 +29,9 @@ IMAGES = {"isolation": "filesystem/linux,docker/runtime,disk/du", "image_provide
 
 def running_daemon() -> Iterator[dockerd.Dockerd]:
     """Starts before the agents, which ask it for containers and share its network."""
+    # Executors in containers cannot compile the schema, because their cache is read-only.
+    messages.pool()
+
     with own_network():
         try:
             started = dockerd.Dockerd().start()
