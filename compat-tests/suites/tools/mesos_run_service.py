@@ -228,7 +228,12 @@ def test_an_unhealthy_replica_is_replaced_with_backoff(cluster_with):
     service, _ = cluster_with(1)
     options = "--name sick --replicas 1 --port --health-tcp --health-start-period 0 --health-retries 1"
     with service.mesos.running(f"run {options} -- sleep 600") as (_, wait):
-        assert wait("Waiting 2s before the next launch").count("failed its health check") >= 2
+        log = wait("Waiting 4s before the next launch")
+
+    steps = re.findall(r"is starting|Waiting \d+s", log)
+    assert steps[:6] == ["is starting", "Waiting 1s", "is starting", "Waiting 2s",
+                         "is starting", "Waiting 4s"]
+    assert "failed its health check" in log
 
 
 @long

@@ -54,6 +54,11 @@ impl Task {
         }
     }
 
+    /// Its executor is ending it, probably because of the health check.
+    fn is_stopping_unhealthy(&self) -> bool {
+        self.phase == Phase::Stopping && self.healthy == Some(false) && !self.is_killed
+    }
+
     /// Where it runs, as precisely as that is known.
     pub fn location(&self) -> String {
         match (&self.hostname, self.port) {
@@ -145,8 +150,13 @@ impl Scheduler {
         task.healthy = status.healthy.or(task.healthy);
         if before != (task.phase, task.healthy) {
             task.changed_at = self.now;
-            let report = Report::Changed(task.clone());
-            self.report(report);
+            let task = task.clone();
+            self.report(Report::Changed(task.clone()));
+
+            // It counts as missing from now on, so its end would be too late for the delay.
+            if task.is_stopping_unhealthy() && matches!(self.goal, Goal::Replicas(_)) {
+                self.delay_next_launch(&task.agent);
+            }
         }
     }
 
@@ -173,17 +183,24 @@ impl Scheduler {
             self.note_failure(&status.task_id.value);
         }
 
-        // Replicas that fail together count once.
-        if let Some(task) = task
-            && self.placement.backoff.remaining(self.now).is_zero()
-        {
-            if self.is_agent_suspect(&task.agent) {
-                self.placement.backoff.blame_agent(self.now, &task.agent);
-            }
-            let delay = self.placement.backoff.record_failure(self.now);
-            if matches!(self.goal, Goal::Replicas(wanted) if self.live().count() < wanted) {
-                self.report(Report::Backoff(delay));
-            }
+        if let Some(task) = task.filter(|task| !task.is_stopping_unhealthy()) {
+            self.delay_next_launch(&task.agent);
+        }
+    }
+
+    /// Records that a replica on `agent` has failed. Replicas that fail together count once.
+    fn delay_next_launch(&mut self, agent: &str) {
+        if !self.placement.backoff.remaining(self.now).is_zero() {
+            return;
+        }
+
+        if self.is_agent_suspect(agent) {
+            self.placement.backoff.blame_agent(self.now, agent);
+        }
+
+        let delay = self.placement.backoff.record_failure(self.now);
+        if matches!(self.goal, Goal::Replicas(wanted) if self.live().count() < wanted) {
+            self.report(Report::Backoff(delay));
         }
     }
 

@@ -3,7 +3,9 @@
 mod model;
 mod updates;
 
-use mesos_sdk::v1::types::TaskState;
+use std::time::Duration;
+
+use mesos_sdk::v1::types::{TaskState, TaskStatus};
 
 use self::model::{Link, World};
 use super::{Goal, Input};
@@ -128,6 +130,35 @@ fn a_crash_loop_slows_down_but_never_stops() {
     world.broken_agent = Some(0);
     world.run(600);
     assert!((15..=25).contains(&world.launches), "{}", world.launches);
+}
+
+#[test]
+fn an_unhealthy_replica_delays_its_replacement_once_from_the_start_of_its_kill() {
+    let mut world = started(Goal::Replicas(1), 1);
+    let id = world.scheduler.live().next().unwrap().id.clone();
+    let status = |state: TaskState, healthy| {
+        let mut status = TaskStatus::default();
+        status.task_id.value = id.clone();
+        status.set_state(state);
+        status.healthy = healthy;
+        status
+    };
+
+    let scheduler = &mut world.scheduler;
+    scheduler.apply_status(&status(TaskState::TaskRunning, Some(false)));
+    scheduler.apply_status(&status(TaskState::TaskKilling, None));
+    scheduler.request_offers();
+    assert!(!scheduler.wants_offers);
+
+    // A long grace period does not hold up the replacement.
+    scheduler.now += Duration::from_secs(1);
+    scheduler.request_offers();
+    assert!(scheduler.wants_offers);
+
+    scheduler.apply_status(&status(TaskState::TaskKilling, None));
+    scheduler.apply_status(&status(TaskState::TaskKilled, Some(false)));
+    scheduler.request_offers();
+    assert!(scheduler.wants_offers);
 }
 
 #[test]
