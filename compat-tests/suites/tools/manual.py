@@ -102,13 +102,20 @@ def test_cargo_installs_all_that_the_readme_needs(request, tmp_path):
     first_minutes(host, "/srv", "nobody")
 
 
-@long
-def test_five_fresh_machines_become_a_cluster_that_is_upgraded_and_locked(deb, boot, daemons):
-    # Not a marker, whose reason would hide that of `long` and fail a short run with --strict.
+@pytest.fixture(scope="module")
+def system():
+    """With this scope, it downloads before `boot` leaves the machine's network."""
     if not shutil.which("debootstrap"):
         pytest.skip("not installed: debootstrap")
 
-    system = subprocess.run([REPOSITORY / "scripts/packaging/base-system"], check=True, capture_output=True, text=True).stdout.strip()
+    script = REPOSITORY / "scripts/packaging/base-system"
+    return subprocess.check_output([script], text=True).strip()
+
+
+@long
+def test_five_fresh_machines_become_a_cluster_that_is_upgraded_and_locked(
+    system, deb, boot, daemons
+):
     daemons(ZooKeeper(port=2181, more="clientPortAddress=0.0.0.0\n")).start()
     hosts = [boot(name, system) for name in NAMES]
     for host in hosts:
