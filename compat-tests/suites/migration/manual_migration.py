@@ -58,7 +58,11 @@ class Shell:
 
     def compare(self, page, label):
         printed = self.enter(page, label)
-        step(page, label).check(printed, varying=[RELEASE], optional=["^Waiting"], any_order=True)
+
+        # An agent that is restarting misses doctor's survey, which adds a row to "Not tested".
+        varying = [RELEASE, r"(?<=^Not tested )\(\d\)"]
+        optional = ["^Waiting", "agent1 .*: no reply in time$"]
+        step(page, label).check(printed, varying=varying, optional=optional, any_order=True)
 
 
 @pytest.fixture
