@@ -50,6 +50,7 @@ mod report;
 mod resource_provider;
 mod reregister_executor;
 mod reregistered;
+mod reregistration_deadline;
 mod reused_task_id;
 mod run_task;
 mod send;
@@ -150,6 +151,8 @@ pub struct Agent {
     requires_agent_update: bool,
     /// The containerizer has recovered; executors may come back.
     containers_recovered: bool,
+    /// Set while the timeout for their return runs.
+    awaits_executors_since: Option<Time>,
     /// The machine was rebooted before this start.
     rebooted: bool,
     /// Processes of recovered containers.
@@ -243,6 +246,7 @@ impl Agent {
             requires_agent_update: false,
             storing_agent_info: false,
             containers_recovered: false,
+            awaits_executors_since: None,
             rebooted: false,
             recovered_pids: BTreeMap::new(),
             history: None,
