@@ -13,6 +13,9 @@ use validation::secrets::Secrets;
 
 use crate::ids::Pid;
 
+/// The longest that agents may wait for executors after a restart; masters count on it.
+pub const MAX_EXECUTOR_REREGISTRATION_TIMEOUT: Duration = Duration::from_secs(15);
+
 /// `--recover`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Recover {

@@ -3,14 +3,10 @@
 //! Executors queue for their TLS handshakes, which the core does not see as its own delay. So the
 //! timeout counts from the latest executor that has returned.
 
-use stout::Duration;
-
 use super::Agent;
+use crate::config::MAX_EXECUTOR_REREGISTRATION_TIMEOUT;
 use crate::state::AgentState;
 use crate::timers::Timer;
-
-/// The largest value of the timeout's flag. The master does not hear from the agent meanwhile.
-const LONGEST_WAIT: Duration = Duration::from_secs(15);
 
 impl Agent {
     pub(super) fn start_reregistration_timeout(&mut self) {
@@ -25,7 +21,8 @@ impl Agent {
             return;
         };
 
-        if self.now + self.config.executor_reregistration_timeout <= start + LONGEST_WAIT {
+        let deadline = self.now + self.config.executor_reregistration_timeout;
+        if deadline <= start + MAX_EXECUTOR_REREGISTRATION_TIMEOUT {
             self.count_down_reregistration();
         }
     }

@@ -1,11 +1,9 @@
 //! How executors are run, waited for and recovered.
 
+use agent_core::config::MAX_EXECUTOR_REREGISTRATION_TIMEOUT;
 use proto::json::Value;
 use stout::Duration;
 use stout::flags::{FlagsError, JsonObject};
-
-/// The longest that agents may wait for executors after a restart; masters count on it.
-pub const MAX_EXECUTOR_REREGISTRATION_TIMEOUT: Duration = Duration::from_secs(15);
 
 stout::flags! {
     /// How executors are run, waited for and recovered.
@@ -33,7 +31,8 @@ stout::flags! {
         /// Time that a new executor has to register before its container is destroyed.
         /// Time in the queues of the `--max_concurrent_*` flags does not count.
         executor_registration_timeout: Duration = Duration::from_mins(1), Implemented;
-        /// Time that executors have to reregister after an agent restart; at most 15secs.
+        /// Time that executors have to reregister after an agent restart. It starts again
+        /// whenever one of them returns, for at most 15secs in total.
         /// The agent reregisters with the master then, or as soon as all are back.
         executor_reregistration_timeout: Duration = Duration::from_secs(2), Implemented,
             check short_reregistration_timeout;

@@ -5,9 +5,9 @@ use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::path::Path;
-use std::time::Duration;
 
 use agent::flags::AgentFlags;
+use agent_core::config::MAX_EXECUTOR_REREGISTRATION_TIMEOUT;
 use agent_core::recovered::{RecoveredRun, RecoveredSlave};
 use cli::mesos::output::escaped;
 use libprocess::Config;
@@ -20,9 +20,6 @@ use crate::preflight::settings::Settings;
 use crate::preflight::{Report, executors};
 
 const FLAG: &str = "--executor_environment_variables";
-
-/// The most that `--executor_reregistration_timeout` allows.
-const LONGEST_REREGISTRATION: Duration = Duration::from_secs(15);
 
 impl Check {
     /// Tries the settings that the agent gives to new executors.
@@ -175,7 +172,7 @@ impl Check {
 }
 
 fn warn_of_slow_relays(flags: &AgentFlags, report: &Report) {
-    if flags.executors.executor_reregistration_timeout.to_std() < LONGEST_REREGISTRATION {
+    if flags.executors.executor_reregistration_timeout < MAX_EXECUTOR_REREGISTRATION_TIMEOUT {
         report.warn(
             "running executors of release 0.6.0 or earlier start a TLS relay to reconnect, so a \
              restart may end their tasks that are at a CPU limit: \
