@@ -39,8 +39,10 @@ INSTALL = f"""
 programs={shlex.quote(str(BIN_DIR.resolve()))} packaging={shlex.quote(str(PACKAGING))}
 rm -rf /etc/mesos* /etc/default/mesos* /var/{{lib,log,cache}}/mesos
 mkdir -p /etc/mesos/private /etc/mesos-{{master,agent}} /var/{{lib,log}}/mesos ~/.mesos
-ln -sf "$programs"/mesos-{{master,agent}} /usr/sbin
-ln -sf "$programs"/mesos{{,-preflight}} /usr/bin
+for path in /usr/sbin/mesos-{{master,agent}} /usr/bin/mesos{{,-preflight}}; do
+  program=$programs/${{path##*/}}
+  [ "$program" -ef $path ] || ln -sf "$program" $path
+done
 install "$packaging/mesos-init-wrapper" /usr/bin
 install -D -t /usr/share/mesos/monitoring "$packaging"/monitoring/*
 install -D -t /lib/systemd/system "$packaging"/*.service
