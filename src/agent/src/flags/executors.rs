@@ -31,8 +31,8 @@ stout::flags! {
         /// Time that a new executor has to register before its container is destroyed.
         /// Time in the queues of the `--max_concurrent_*` flags does not count.
         executor_registration_timeout: Duration = Duration::from_mins(1), Implemented;
-        /// Time that executors have to reregister after an agent restart. It starts again
-        /// whenever one of them returns, for at most 15secs in total.
+        /// Time that executors have to reregister after an agent restart; at most 15secs.
+        /// Each one that returns restarts it, unless the whole wait would exceed 15secs.
         /// The agent reregisters with the master then, or as soon as all are back.
         executor_reregistration_timeout: Duration = Duration::from_secs(2), Implemented,
             check short_reregistration_timeout;

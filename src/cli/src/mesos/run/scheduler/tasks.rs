@@ -161,7 +161,7 @@ impl Scheduler {
     }
 
     fn replica_is_gone(&mut self, status: &TaskStatus) {
-        // A drain, an operator's kill or a lost agent says nothing about the next launch.
+        // A lost agent, or the kill of a replica that was not unhealthy, is no failure.
         let has_failed = match status.state() {
             TaskState::TaskFinished
             | TaskState::TaskFailed
