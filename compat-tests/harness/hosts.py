@@ -114,9 +114,10 @@ class Host:
             # The root of the host's cgroups can give controllers to its children only if it has no process.
             init = self.groups[""] / "init"
             init.mkdir()
-            for pid in (self.groups[""] / "cgroup.procs").read_text().split():
+            # The boot script can still fork, so one pass is not enough.
+            while pids := (self.groups[""] / "cgroup.procs").read_text().split():
                 with contextlib.suppress(ProcessLookupError):
-                    (init / "cgroup.procs").write_text(pid)
+                    (init / "cgroup.procs").write_text(pids[0])
             self.join = ["sh", "-ec", f'echo $$ >{init}/cgroup.procs; exec "$@"', "-"]
         self.enter = [*self.join, "nsenter", "-t", self.pid, "--all"]
         outside = f"link add {name} type veth peer name eth0 netns {self.pid}\nlink set {name} master {BRIDGE} up\n"
