@@ -36,7 +36,9 @@ class DockerDaemon(Server):
         return dockerd.why_not()
 
     def start(self) -> None:
-        self.daemon = dockerd.Dockerd().start("--live-restore")
+        # With cgroups v2, the default is systemd, which does not know this namespace's PIDs.
+        driver = "--exec-opt=native.cgroupdriver=cgroupfs"
+        self.daemon = dockerd.Dockerd().start("--live-restore", driver)
         dockerd.docker("tag", dockerd.IMAGE, IMAGE)
         # The restart comes between the start of a container and its first inspection.
         calls = rb"GET /v\S+/containers/mesos-\S+/json" if self.fault == Fault.RESTARTS else rb"(GET|POST) /v"
