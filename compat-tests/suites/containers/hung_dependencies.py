@@ -7,6 +7,7 @@ import pathlib
 import shutil
 import socket
 import tempfile
+import time
 
 import pytest
 
@@ -19,6 +20,8 @@ from suites.containers.support.share import Share, why_not
 REASON = cgroups.why_not() or why_not() or (None if guarded.BUSYBOX else "not installed: busybox")
 pytestmark = [pytest.mark.ours_only("Apache Mesos has no bound for each dependency"), pytest.mark.skipif(bool(REASON), reason=str(REASON))]
 CALLS_PER_FILE_SYSTEM = 64
+#: For this long, the agent can take a new mount for a part of the mount above it, such as /tmp.
+MOUNT_TABLE_SECONDS = 2
 FLAGS = {"max_concurrent_launches": 1000, "max_concurrent_fetches": 2, "isolation": f"{guarded.ISOLATORS},disk/du"}
 FLAGS |= {"container_disk_watch_interval": "50ms", "enforce_container_disk_quota": "true", "executor_shutdown_grace_period": "100ms"}
 
@@ -41,6 +44,7 @@ def site():
             path.rename(export)
             path.mkdir()
             site.share = ending.enter_context(contextlib.closing(Share(export, path, site.agent.process.pid)))
+            time.sleep(MOUNT_TABLE_SECONDS)
             yield site
 
 
