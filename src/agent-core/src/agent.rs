@@ -466,7 +466,7 @@ impl Agent {
                 Timer::ExecutorShutdown { framework, executor, container } => {
                     self.executor_shutdown_timed_out(&framework, &executor, &container);
                 }
-                Timer::ExecutorReregistration => self.end_reregistration(),
+                Timer::ExecutorReregistration => self.reregistration_timed_out(),
                 Timer::Reconnect { framework, executor } => self.reconnect_again(&framework, &executor),
                 Timer::OperationStatus { operation, next } => self.report_operation(operation, next),
                 Timer::DrainDeadline => self.drain_deadline_passed(),
