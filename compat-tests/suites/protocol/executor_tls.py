@@ -1,11 +1,13 @@
 """Executors set up TLS once, and then need no file and little CPU time to reach their agent."""
 
+import contextlib
 import json
 import os
 import pathlib
 import shutil
 import signal
 import subprocess
+import time
 
 import pytest
 
@@ -33,6 +35,20 @@ def relays(site):
         except OSError:
             continue
     return found
+
+
+@contextlib.contextmanager
+def paused_relays(site):
+    paused = relays(site)
+    assert paused
+    for relay in paused:
+        os.kill(relay, signal.SIGSTOP)
+
+    try:
+        yield
+    finally:
+        for relay in relays(site):
+            os.kill(relay, signal.SIGCONT)
 
 
 def test_tasks_survive_a_restart_after_the_relay_and_the_certificates_are_deleted(site, target):
@@ -104,6 +120,39 @@ def test_a_relay_that_was_killed_is_replaced(site):
     site.restart_agent()
 
     site.assert_survived(["task"])
+
+
+@pytest.mark.ours_only("1.11.0 waits for two seconds")
+def test_the_agent_waits_for_slow_handshakes_by_default(site):
+    site.start()
+    site.run(["command"])
+    site.run(["pod"], pod=True)
+
+    # After a rollback, the agent waits only this long.
+    for relay in relays(site):
+        environment = pathlib.Path(f"/proc/{relay}/environ").read_text().split("\0")
+        assert "MESOS_SUBSCRIPTION_BACKOFF_MAX=2secs" in environment
+
+    site.stop_agent()
+    with paused_relays(site):
+        site.agent.start(wait=False)
+        eventually(lambda: "Sending reconnect request" in site.agent.log(), 60, "the agent waits")
+        time.sleep(5)  # A busy agent can double the two seconds of the flag's default.
+    site.agent.wait_reregistered()
+
+    site.assert_survived(["command", "pod"])
+
+
+@our_executors
+def test_a_reregistration_timeout_that_is_set_applies(site):
+    site.start(executor_reregistration_timeout="2secs")
+    site.run(["task"])
+
+    with paused_relays(site):
+        site.restart_agent()
+        [status] = site.batch.wait(["task"])
+
+    assert status["message"] == "Executor did not reregister within 2secs"
 
 
 @our_executors

@@ -50,7 +50,6 @@ mod report;
 mod resource_provider;
 mod reregister_executor;
 mod reregistered;
-mod reregistration_deadline;
 mod reused_task_id;
 mod run_task;
 mod send;
@@ -151,8 +150,6 @@ pub struct Agent {
     requires_agent_update: bool,
     /// The containerizer has recovered; executors may come back.
     containers_recovered: bool,
-    /// Set while the timeout for their return runs.
-    awaits_executors_since: Option<Time>,
     /// The machine was rebooted before this start.
     rebooted: bool,
     /// Processes of recovered containers.
@@ -246,7 +243,6 @@ impl Agent {
             requires_agent_update: false,
             storing_agent_info: false,
             containers_recovered: false,
-            awaits_executors_since: None,
             rebooted: false,
             recovered_pids: BTreeMap::new(),
             history: None,
@@ -466,7 +462,7 @@ impl Agent {
                 Timer::ExecutorShutdown { framework, executor, container } => {
                     self.executor_shutdown_timed_out(&framework, &executor, &container);
                 }
-                Timer::ExecutorReregistration => self.reregistration_timed_out(),
+                Timer::ExecutorReregistration => self.end_reregistration(),
                 Timer::Reconnect { framework, executor } => self.reconnect_again(&framework, &executor),
                 Timer::OperationStatus { operation, next } => self.report_operation(operation, next),
                 Timer::DrainDeadline => self.drain_deadline_passed(),

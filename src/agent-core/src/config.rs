@@ -105,6 +105,8 @@ pub struct Config {
     pub time_to_settle: Duration,
     /// `--executor_reregistration_timeout`.
     pub executor_reregistration_timeout: Duration,
+    /// The longest pause between an executor's attempts to subscribe.
+    pub subscription_backoff_max: Duration,
     /// `--executor_reregistration_retry_interval`.
     pub executor_reregistration_retry_interval: Option<Duration>,
     /// `--executor_shutdown_grace_period`.
@@ -178,6 +180,7 @@ impl Config {
             executor_registration_timeout: Duration::from_mins(1),
             time_to_settle: Duration::ZERO,
             executor_reregistration_timeout: Duration::from_secs(2),
+            subscription_backoff_max: Duration::from_secs(2),
             executor_reregistration_retry_interval: None,
             executor_shutdown_grace_period: Duration::from_secs(5),
             recovery_timeout: Duration::from_mins(15),

@@ -37,7 +37,7 @@ impl Agent {
         set("MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD", self.shutdown_grace_period(executor).to_string());
         if framework.checkpoint() {
             set("MESOS_RECOVERY_TIMEOUT", config.recovery_timeout.to_string());
-            set("MESOS_SUBSCRIPTION_BACKOFF_MAX", config.executor_reregistration_timeout.to_string());
+            set("MESOS_SUBSCRIPTION_BACKOFF_MAX", config.subscription_backoff_max.to_string());
         }
         environment
     }

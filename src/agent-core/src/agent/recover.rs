@@ -163,7 +163,7 @@ impl Agent {
         }
         self.request_history();
         if self.config.recover == Recover::Reconnect && !self.frameworks.is_empty() {
-            self.start_reregistration_timeout();
+            self.timers.count_down(self.now, self.config.executor_reregistration_timeout, Timer::ExecutorReregistration);
         } else {
             self.finish_recovery();
         }

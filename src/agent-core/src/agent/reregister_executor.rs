@@ -66,7 +66,6 @@ impl Agent {
         executor.state = ExecutorState::Running;
         executor.connection = Connection::Libprocess(from.clone());
         let container = executor.container.clone();
-        self.restart_reregistration_timeout();
         self.effects.push(Effect::Link { to: from.clone(), reconnect: false });
         let answer =
             ExecutorReregisteredMessage { slave_id: self.slave_id().to_proto(), slave_info: (*self.info).clone() };
@@ -154,7 +153,6 @@ impl Agent {
 
     /// Executors that did not come back in time are destroyed; then the agent looks for a master.
     pub(super) fn end_reregistration(&mut self) {
-        self.awaits_executors_since = None;
         self.note("Cleaning up un-reregistered executors");
         let within = self.config.executor_reregistration_timeout;
         let missing: Vec<_> = self

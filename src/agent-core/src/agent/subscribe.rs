@@ -41,7 +41,6 @@ impl Agent {
         let Some(running) = self.executor_mut(&framework.id, &executor.id) else { return };
         running.state = ExecutorState::Running;
         running.connection = Connection::Http(Some(request));
-        self.restart_reregistration_timeout();
         let marker = Write::HttpMarker { run: executor.run.clone() };
         let writes = if framework.checkpoint() { vec![marker] } else { Vec::new() };
 

@@ -32,7 +32,7 @@ stout::flags! {
         /// Time in the queues of the `--max_concurrent_*` flags does not count.
         executor_registration_timeout: Duration = Duration::from_mins(1), Implemented;
         /// Time that executors have to reregister after an agent restart; at most 15secs.
-        /// Within that limit, it is extended while executors return or at least five are missing.
+        /// If the flag is not set, an agent with TLS waits for 15secs.
         /// The agent reregisters with the master then, or as soon as all are back.
         executor_reregistration_timeout: Duration = Duration::from_secs(2), Implemented,
             check short_reregistration_timeout;

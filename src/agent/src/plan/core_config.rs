@@ -184,6 +184,7 @@ fn copy_flags(flags: &AgentFlags, config: &mut Config) {
     config.executor_registration_timeout = executors.executor_registration_timeout;
     config.time_to_settle = agent_core::config::TIME_TO_SETTLE;
     config.executor_reregistration_timeout = executors.executor_reregistration_timeout;
+    config.subscription_backoff_max = executors.executor_reregistration_timeout;
     config.executor_reregistration_retry_interval =
         executors.executor_reregistration_retry_interval;
     config.executor_shutdown_grace_period = executors.executor_shutdown_grace_period;

@@ -93,6 +93,7 @@ async fn run_phases(
         .map(|ip| ip.to_string())
         .or(config.libprocess_ip);
     config.domain_socket = socket.as_ref().map(|socket| socket.path.clone());
+    config.executor_reregistration_timeout = reregistration_timeout(flags, &node);
     decorate(&mut config, &hooks).await?;
     machine
         .kernel
@@ -163,6 +164,17 @@ async fn run_phases(
         reload,
         ended,
     })
+}
+
+/// After a restart, all executors share the CPUs for their TLS handshakes, which can take longer
+/// than the flag's default. Executors still retry as often as that default requires, so that their
+/// tasks survive a rollback.
+fn reregistration_timeout(flags: &Loaded<AgentFlags>, node: &Node) -> stout::Duration {
+    if node.config().tls.enabled && !flags.is_given("executor_reregistration_timeout") {
+        agent_core::config::MAX_EXECUTOR_REREGISTRATION_TIMEOUT
+    } else {
+        flags.executors.executor_reregistration_timeout
+    }
 }
 
 /// Binds the port. Also returns the result of `--ip_discovery_command`.
