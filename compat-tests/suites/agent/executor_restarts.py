@@ -189,7 +189,7 @@ def test_a_check_times_out_for_its_own_delay_but_not_for_the_agents(start):
 
 @pytest.mark.ours_only("1.11.0 kills executors whose responses it has not read")
 def test_a_pause_of_a_restarted_agent_kills_no_executor(start):
-    pods = start()
+    pods = start(executor_reregistration_timeout="2secs")
     pods.batch.start("web", "exec sleep 1000")
     (executor,) = hung.freeze(pods.agent, "web")
     pods.agent.kill()

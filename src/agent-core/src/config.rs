@@ -103,7 +103,7 @@ pub struct Config {
     pub executor_registration_timeout: Duration,
     /// How long a framework's own executor has for itself after its registration, before its first task comes.
     pub time_to_settle: Duration,
-    /// `--executor_reregistration_timeout`.
+    /// How long a restarted agent waits for its executors.
     pub executor_reregistration_timeout: Duration,
     /// The longest pause between an executor's attempts to subscribe.
     pub subscription_backoff_max: Duration,

@@ -155,7 +155,7 @@ impl Connection {
         }
     }
 
-    /// A random wait, so that not all executors of an agent come at once. The limit equals the time that a restarted agent
+    /// A random wait, so that not all executors of an agent come at once. The limit can equal the time that a restarted agent
     /// waits for its executors, so half of it is left for the subscription.
     fn backoff(&self) -> std::time::Duration {
         let longest = self.environment.subscription_backoff_max.to_std() / 2;
