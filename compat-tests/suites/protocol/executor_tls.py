@@ -203,11 +203,8 @@ def cgroups_root():
     guarded.remove_cgroups(name)
 
 
-@long
-@our_executors
-@both_apis
-def test_20_restarts_lose_none_of_40_tasks_with_3_at_their_cpu_limit(cgroups_root, site, http):
-    # A bundle of this size takes longer to load than the agent waits for a busy task.
+def restart_with_3_busy_tasks(site, cgroups_root, http, tasks, restarts):
+    # A busy task's relay needs seconds to load a bundle of this size.
     bundle = site.text_of("new") * 150
     site.issue("executor", "old", bundle)
     site.start(launcher="linux", isolation="cgroups/cpu", cgroups_enable_cfs="true",
@@ -218,13 +215,13 @@ def test_20_restarts_lose_none_of_40_tasks_with_3_at_their_cpu_limit(cgroups_roo
     weight, most = ("cpu.shares", "102400") if not cgroups.why_not_v1() else ("cpu.weight", "10000")
     (cgroups.hierarchy("cpu") / cgroups_root / weight).write_text(most)
 
-    idle = [f"idle{number}" for number in range(37)]
+    idle = [f"idle{number}" for number in range(tasks - 3)]
     busy = [f"busy{number}" for number in range(3)]
     site.run(idle)
     site.run(busy, "for i in 1 2 3 4; do while :; do :; done & done; wait")
 
-    for restart in range(20):
-        if restart == 10:
+    for restart in range(restarts):
+        if restart == restarts // 2:
             site.issue("executor", "old", bundle)
         site.restart_agent()
 
@@ -233,3 +230,18 @@ def test_20_restarts_lose_none_of_40_tasks_with_3_at_their_cpu_limit(cgroups_roo
         assert not ended, f"after restart {restart}"
 
     site.assert_survived(idle + busy)
+
+
+@long
+@our_executors
+@both_apis
+def test_20_restarts_lose_none_of_40_tasks_with_3_at_their_cpu_limit(cgroups_root, site, http):
+    restart_with_3_busy_tasks(site, cgroups_root, http, tasks=40, restarts=20)
+
+
+@long
+@our_executors
+@both_apis
+def test_a_small_machine_keeps_tasks_at_their_cpu_limit(cgroups_root, site, http):
+    """The guest's emulated CPU needs over 15 s for the handshakes of 40 tasks: a known fault."""
+    restart_with_3_busy_tasks(site, cgroups_root, http, tasks=8, restarts=6)
