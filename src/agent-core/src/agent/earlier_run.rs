@@ -14,6 +14,7 @@ use proto::mesos::internal::StatusUpdate;
 use record::{info, warning};
 use stout::Duration;
 
+use super::reused_task_id::is_of_completed_task;
 use super::run_task::describe;
 use super::{Agent, UpdateSource};
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, TaskId};
@@ -89,8 +90,8 @@ impl Agent {
         }
     }
 
-    /// No executor has a pending task, so an executor's update with that ID is about an earlier task. It must not end
-    /// the new one. Returns whether the update was discarded for that reason.
+    /// An update of an earlier task must not end the new one. No executor has a pending task, so an executor's update
+    /// with that ID is of this kind too. Returns whether the update was discarded for that reason.
     pub(super) fn discard_update_of_earlier_task(
         &mut self,
         update: &StatusUpdate,
@@ -98,7 +99,10 @@ impl Agent {
     ) -> bool {
         let framework = FrameworkId::from(&update.framework_id);
         let task = TaskId::from(&update.status.task_id);
-        let is_earlier = *source != UpdateSource::Agent && self.has_pending(&framework, &task);
+        let executor = self.executor_of_task(&framework, &task);
+        let is_earlier = *source != UpdateSource::Agent
+            && (self.has_pending(&framework, &task)
+                || executor.is_some_and(|executor| is_of_completed_task(&executor, update)));
         if is_earlier {
             let state = update.status.state().as_str_name();
             warning!(

@@ -21,6 +21,7 @@ use proto::mesos::{TaskInfo, TaskState};
 use record::{info, warning};
 use stout::Duration;
 
+use super::reused_task_id::is_of_completed_task;
 use super::send::ToExecutor;
 use super::status_update::is_pending;
 use super::{Agent, UpdateSource};
@@ -206,7 +207,10 @@ impl Agent {
         let source = UpdateSource::Libprocess(pid.clone());
         let mut last_known = BTreeMap::new();
         for (index, update) in updates.iter().enumerate() {
-            if is_pending(executor, update) || self.updates.has_received(update) {
+            if is_pending(executor, update)
+                || self.updates.has_received(update)
+                || is_of_completed_task(executor, update)
+            {
                 last_known.insert(TaskId::from(&update.status.task_id), index);
             }
         }
@@ -244,6 +248,10 @@ impl Agent {
         let mut is_complete = true;
         for (task, launch) in &executor.reconnection.launches {
             if listed.contains(task) || executor.pending_statuses.contains_key(task) {
+                // A later answer may lack it: any acknowledgement with its ID ends the listing.
+                if let Some(reconnection) = self.reconnection_mut(container) {
+                    reconnection.launches.remove(task);
+                }
                 continue;
             }
             if executor.reconnection.answer_follows(launch) {

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use proto::mesos::internal::StatusUpdateRecord;
+use proto::mesos::internal::{StatusUpdate, StatusUpdateRecord};
 
 use super::Agent;
 use crate::ids::{ExecutorId, FrameworkId, TaskId};
 use crate::paths;
-use crate::state::{Awaited, PendingLaunch};
+use crate::state::{Awaited, Executor, PendingLaunch};
 use crate::task::is_terminal;
 
 impl Agent {
@@ -44,6 +44,16 @@ impl Agent {
     }
 }
 
+/// An executor repeats an update whose acknowledgement it has missed. By then the task may be
+/// completed, and another may have its ID.
+pub(super) fn is_of_completed_task(executor: &Executor, update: &StatusUpdate) -> bool {
+    let completed = executor.completed_tasks.iter();
+    completed
+        .filter(|task| task.task_id == update.status.task_id)
+        .flat_map(|task| &task.statuses)
+        .any(|status| status.uuid.is_some() && status.uuid == update.uuid)
+}
+
 /// Keeps only the records of the last task that had the ID. Apache Mesos and our earlier releases append a new task's
 /// updates to those of the old one, which end with the acknowledgement of a terminal update.
 pub(super) fn drop_records_of_earlier_tasks(records: &mut Vec<StatusUpdateRecord>) {
@@ -65,7 +75,6 @@ pub(super) fn drop_records_of_earlier_tasks(records: &mut Vec<StatusUpdateRecord
 
 #[cfg(test)]
 mod tests {
-    use proto::mesos::internal::StatusUpdate;
     use proto::mesos::{TaskState, TaskStatus};
 
     use super::*;
