@@ -64,6 +64,7 @@ impl Agent {
         // The next registration has the right resources, unless the master reads an earlier one in its place.
         self.disputing_master.take_if(|_| !self.report_unanswered);
         self.report_lost();
+        self.report_numbers.master_lost();
     }
 
     /// A random part of `most`.

@@ -41,6 +41,8 @@ pub(super) struct Numbers {
     latest: ReportId,
     /// The digest of the latest report.
     content: Option<u64>,
+    /// The number of the first report since the master was detected.
+    first_to_master: Option<u64>,
     /// Since the latest report was sent, the master has named an earlier one, or one of an earlier process.
     master_is_behind: bool,
 }
@@ -53,6 +55,7 @@ impl Numbers {
                 number: 0,
             },
             content: None,
+            first_to_master: None,
             master_is_behind: false,
         }
     }
@@ -66,11 +69,22 @@ impl Numbers {
             self.latest.number += 1;
         }
 
+        self.first_to_master.get_or_insert(self.latest.number);
         self.master_is_behind = false;
         Numbered {
             message,
             report: Some(self.latest),
         }
+    }
+
+    pub(super) fn master_lost(&mut self) {
+        self.first_to_master = None;
+    }
+
+    /// Such a report was delayed, and lacks whatever another leader has launched since.
+    pub(super) fn predates_master(&self, report: ReportId) -> bool {
+        report.process != self.latest.process
+            || self.first_to_master.is_none_or(|first| report.number < first)
     }
 }
 
@@ -154,9 +168,13 @@ impl Agent {
         terms.is_some_and(|(answered_by, master)| *answered_by != master.info.id)
     }
 
+    pub(super) fn leader_answered(&mut self) {
+        self.answered_by = self.master.as_ref().map(|master| master.info.id.clone());
+    }
+
     /// `named` is the report that the master has applied, if it says so.
     pub(super) fn report_answered(&mut self, named: Option<ReportId>) {
-        self.answered_by = self.master.as_ref().map(|master| master.info.id.clone());
+        self.leader_answered();
 
         // The answer to the latest report usually follows before the next ping, which would repeat it.
         let numbers = &mut self.report_numbers;

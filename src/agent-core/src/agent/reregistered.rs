@@ -33,6 +33,11 @@ impl Agent {
         self.learn_ping_timeout(message.connection.as_ref());
         let was_registered = self.state == AgentState::Running;
         match self.state {
+            // The master would take the updates of tasks that it does not list for those of lost ones, and kill them.
+            AgentState::Disconnected if report.is_some_and(|report| self.report_numbers.predates_master(report)) => {
+                info!(self, [from], "Still reregistering: master {from} has answered an earlier reregistration");
+                return self.leader_answered();
+            }
             AgentState::Disconnected => {
                 info!(self, [from], "Re-registered with master {from}");
                 self.state = AgentState::Running;

@@ -69,6 +69,7 @@ impl Master {
                     &Resources::from_proto(&info.resources),
                 );
             }
+            Decision::ListTask(task) => self.adopt_recovered_task(task),
             Decision::RemoveUnreportedExecutor((framework, executor)) => {
                 warning!(
                     self,

@@ -8,7 +8,7 @@ use litemap::LiteMap;
 use proto::mesos::internal as m;
 use proto::mesos::{ExecutorInfo, FrameworkInfo, TaskState, task_status};
 use record::{info, warning};
-use validation::numbered::Numbered;
+use validation::numbered::{Numbered, ReportId};
 
 use super::reregister::executor_ids;
 use super::{AppliedReport, Returning, conversions, repetitions};
@@ -65,7 +65,7 @@ impl Master {
         self.send_drain(&agent);
         self.note_registration(&id, &agent.pid.address);
         self.send_reregistered(&agent, Vec::new());
-        self.launches.expect_confirmation(&agent);
+        self.launches.expect_confirmation(&agent, recovered);
         self.send_frameworks(&agent, &frameworks, &known);
         let decisions = self.launches.readmit(&agent, &tasks, &refused);
         self.apply_decisions(&id, decisions);
@@ -149,6 +149,26 @@ impl Master {
             }
             self.track_allocation(id, &used);
         }
+    }
+
+    /// Adopts one more task of an agent that has been readmitted.
+    pub(super) fn adopt_recovered_task(&mut self, mut task: Arc<Task>) {
+        Arc::make_mut(&mut task).origin = Origin::Recovered;
+        let (agent, framework) = (task.agent_id.clone(), task.framework_id.clone());
+        info!(self, [task.id, framework, agent], "Adding task {}, which agent {agent} reports only now", task.id);
+
+        // Its resources may be in an offer.
+        self.rescind_offers_of_agent(&agent);
+        self.add_used_resources(&framework, &agent, &task.resources);
+        self.allocator.note_used(&framework, &agent, &task.resources);
+
+        if let Some(entry) = self.agent_mut(&agent) {
+            entry.tasks.entry(framework.clone()).or_default().insert(task.id.clone());
+        }
+        if let Some(entry) = self.framework_mut(&framework) {
+            entry.tasks.insert(task.id.clone(), task.clone());
+        }
+        self.task_added(task);
     }
 
     /// Tasks that were given up are back: their frameworks are told.
@@ -282,13 +302,22 @@ impl Master {
         }
         self.allocator.update_agent(&id, told.options, Some(total));
         let launches_may_arrive = same_version && agent.pid == from;
-        let report = Report { agent: &agent, tasks: &back.tasks, executors: &back.executors, arrived: back.arrived, was_connected, launches_may_arrive };
+        let is_newer = back.report.zip(agent.report).is_some_and(|(new, old)| may_follow(new, old));
+        let report = Report {
+            agent: &agent,
+            tasks: &back.tasks,
+            executors: &back.executors,
+            arrived: back.arrived,
+            was_connected,
+            launches_may_arrive,
+            is_newer,
+        };
         self.reconcile_known_agent(&report);
         self.reconnect_agent(&id);
         self.note_registration(&id, &from.address);
         let Some(agent) = self.agent(&id).cloned() else { return };
         if !was_connected {
-            self.launches.expect_confirmation(&agent);
+            self.launches.expect_confirmation(&agent, false);
         }
         self.record_holders(&agent);
         self.send_drain(&agent);
@@ -348,6 +377,11 @@ impl Master {
         }
         self.send(&agent.pid, m::CheckpointResourcesMessage { resources });
     }
+}
+
+/// Numbers give no order between processes, but links deliver a successor's messages last.
+fn may_follow(new: ReportId, old: ReportId) -> bool {
+    new.process != old.process || new.number > old.number
 }
 
 /// The runs of tasks that have one framework; agents list them so.

@@ -28,6 +28,7 @@ mod runs;
 mod updates;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use proto::mesos::{ExecutorInfo, KillPolicy, TaskState};
 
@@ -108,6 +109,8 @@ pub(crate) enum Decision {
     Free(FrameworkId, Resources),
     CheckDrained,
     ListExecutor(FrameworkId, Box<ExecutorInfo>),
+    /// An earlier leader launched the task after the report with which its agent was readmitted.
+    ListTask(Arc<Task>),
     /// The agent's report lacks the executor.
     RemoveUnreportedExecutor(ExecutorKey),
     /// The launch that should start the executor was lost or refused.
@@ -129,6 +132,8 @@ struct AgentRecord {
     executors: BTreeMap<ExecutorKey, runs::Run>,
     /// When the master answered the agent's return, until the agent confirms that with an `UpdateSlaveMessage`.
     unconfirmed_since: Option<Generation>,
+    /// That return was its first after a failover. This leader has given up none of its tasks.
+    is_recovered: bool,
     /// The launches that the agent was asked about since its last confirmation.
     questioned: BTreeSet<LaunchId>,
 }

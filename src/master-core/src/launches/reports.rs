@@ -24,6 +24,8 @@ pub(crate) struct Report<'a> {
     pub(crate) was_connected: bool,
     /// The agent would still accept launches that were sent before the report.
     pub(crate) launches_may_arrive: bool,
+    /// Its number shows that it is not older than the report before it.
+    pub(crate) is_newer: bool,
 }
 
 impl Report<'_> {
@@ -124,7 +126,7 @@ impl Launches {
         &mut self,
         state: &State,
         report: &Report<'_>,
-        task: &Task,
+        task: &Arc<Task>,
         decisions: &mut Vec<Decision>,
     ) {
         let agent = &report.agent.id;
@@ -146,12 +148,25 @@ impl Launches {
                     .insert(launch, LaunchState::Acknowledged(uuid.into()));
                 decisions.push(Decision::Acknowledge(key_of(task), uuid.into()));
             }
+        } else if self.completes_recovery(report)
+            && !framework.tasks.contains_key(&task.id)
+            && !self.is_stray(agent, key_of(task))
+        {
+            decisions.push(Decision::ListTask(task.clone()));
         } else if report.was_connected {
             // The report may be an old one, and no update may follow to end a new entry.
             decisions.extend(self.kill_stray(task));
         } else {
             self.add_stray(task, decisions);
         }
+    }
+
+    /// A new leader can readmit an agent with a delayed report. The agent confirms only the answer
+    /// to a current one, whose further tasks nobody has reported as lost.
+    fn completes_recovery(&self, report: &Report<'_>) -> bool {
+        let record = self.agents.get(&report.agent.id);
+        report.is_newer
+            && record.is_some_and(|own| own.is_recovered && own.unconfirmed_since.is_some())
     }
 
     fn kill_stray(&self, task: &Task) -> Vec<Decision> {

@@ -160,13 +160,14 @@ impl Launches {
         Some(Decision::Ask(key_of(task)))
     }
 
-    /// The master has answered the reregistration of an agent that was not connected.
-    pub(crate) fn expect_confirmation(&mut self, agent: &Agent) {
+    /// The master has answered the reregistration of an agent that was not connected. It
+    /// `is_recovered` if this leader knew it only from the registry.
+    pub(crate) fn expect_confirmation(&mut self, agent: &Agent, is_recovered: bool) {
         if agent.capabilities.has(AgentCapability::ResourceProvider) {
             let latest = self.latest;
-            self.agent_mut(&agent.id)
-                .unconfirmed_since
-                .get_or_insert(latest);
+            let record = self.agent_mut(&agent.id);
+            record.unconfirmed_since.get_or_insert(latest);
+            record.is_recovered = is_recovered;
         }
     }
 
