@@ -182,6 +182,12 @@ impl World {
         }
     }
 
+    /// As in 1.11.0, an agent exits if a retried registration earns it a second ID. That is only
+    /// harmless while nothing runs on it.
+    fn exits_at_second_id(&self, agent: usize, text: &str) -> bool {
+        text.starts_with("Registered but got wrong id") && self.containers_on(agent).is_empty()
+    }
+
     fn agent_effect(&mut self, agent: usize, effect: Effect) {
         let node = Node::Agent(agent);
         match effect {
@@ -270,10 +276,7 @@ impl World {
                 self.watch(node);
             }
             Effect::Log(record) => self.note(Tracing::Everything, node, || record.text),
-            // As in 1.11.0, an agent exits if a retried registration earns it a second ID.
-            Effect::Exit { code, text }
-                if code == 0 || text.starts_with("Registered but got wrong id") =>
-            {
+            Effect::Exit { code, text } if code == 0 || self.exits_at_second_id(agent, &text) => {
                 self.flush_disk(agent);
                 self.stop(node, 5 * SECOND, false);
             }

@@ -41,6 +41,8 @@ pub struct Launch {
     id_was_free: bool,
     /// While it was on its way, a master listed a task with this ID.
     met_listed_id: bool,
+    /// When it reached the agent, an earlier task with its ID was running there.
+    met_namesake: bool,
     /// Whether the master asked for a new executor. Known once it has sent the launch.
     new_executor: Option<bool>,
     sent_at: Option<u64>,
@@ -115,6 +117,7 @@ impl World {
                 accepted_at: self.now,
                 id_was_free,
                 met_listed_id: false,
+                met_namesake: false,
                 new_executor: None,
                 sent_at: None,
                 arrived_at: None,
@@ -159,6 +162,11 @@ impl World {
             let agent = self.agents[launch.executor.agent].core.as_ref();
             launch.missed_report =
                 agent.is_some_and(|core| core.snapshot().state == AgentState::Disconnected);
+            launch.met_namesake = self.containers.values().any(|container| {
+                container.agent == launch.executor.agent
+                    && container.framework.as_str() == launch.executor.framework
+                    && container.tasks.iter().any(|own| own.task == launch.task)
+            });
             launch.met_other_settings = self.containers.values().any(|container| {
                 container.docker != launch.docker && container.key() == launch.executor
             });
