@@ -18,7 +18,7 @@ def test_the_mesos_executor_runs_a_task(target, daemons, tmp_path):
     for name in ("dags", "plugins"):
         (tmp_path / name).mkdir()
     dag = shutil.copy(PROGRAMS / "airflow_1_dag.py", tmp_path / "dags")
-    (plugin,) = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs/frameworks/python.md").read_text(), re.S)
+    (plugin,) = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs/frameworks/existing.md").read_text(), re.S)
     (tmp_path / "plugins/mesos_defaults.py").write_text(plugin)
     variables = bindings.VARIABLES | {"AIRFLOW_HOME": str(tmp_path), "AIRFLOW__CORE__LOAD_EXAMPLES": "False", "PATH": f"{VENV}/bin:/usr/bin:/bin"}
     cluster = Cluster(Cluster.kinds(target)[0], executor_environment_variables=json.dumps(variables))

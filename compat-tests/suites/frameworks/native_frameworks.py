@@ -166,7 +166,7 @@ def test_frameworks_build_and_run_on_machines_that_never_had_apache_mesos(new_ma
     *masters, agent = new_machines
     daemons(zookeeper.ZooKeeper(port=2181, more="clientPortAddress=0.0.0.0\n")).start()
     agent.give(*PROGRAMS.glob("native_framework.*"))
-    (build,) = re.findall(r"```sh\n(.*?)```", (REPOSITORY / "docs/frameworks/cpp.md").read_text(), re.S)
+    (build,) = re.findall(r"```sh\n(.*?)```", (REPOSITORY / "docs/frameworks/first-framework.md").read_text(), re.S)
     agent.run(f"mv native_framework.cpp framework.cpp\n{build}", 900)
     agent.run("echo 8secs >/etc/mesos-slave/executor_reregistration_timeout; systemctl start mesos-slave")
     for master in masters:

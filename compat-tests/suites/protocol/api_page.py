@@ -1,4 +1,4 @@
-"""docs/frameworks/api.md and http.md: their programs, calls, errors and tables are right."""
+"""docs/frameworks/api.md: its programs, calls, errors and tables are right."""
 
 import json
 import os
@@ -16,11 +16,10 @@ from harness.waiting import eventually
 
 ANY_MASTER = True
 PAGE = (REPOSITORY / "docs/frameworks/api.md").read_text()
-GUIDE = (REPOSITORY / "docs/frameworks/http.md").read_text()
 
 
 def program(language):
-    return "".join(re.findall(rf"^```{language}\n(.*?)^```", GUIDE, re.M | re.S))
+    return "".join(re.findall(rf"^```{language}\n(.*?)^```", PAGE, re.M | re.S))
 
 
 def table(head):
@@ -44,7 +43,7 @@ def test_python_runs_commands_and_tells_a_failure(cluster, tmp_path):
     assert "task-0 TASK_FINISHED" in done.stdout and "task-1 TASK_FAILED Command exited with status 7" in done.stdout
 
     first_task = "".join(re.findall("task-0 .*\n", done.stdout))
-    step("frameworks/http.md", "run").check(first_task)
+    step("frameworks/api.md", "run").check(first_task)
 
 
 def test_the_tables_have_all_calls_events_and_states_of_the_schema():

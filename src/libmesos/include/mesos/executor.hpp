@@ -1,4 +1,4 @@
-// The executor driver for C++11 and later. See docs/frameworks/cpp.md.
+// The executor driver for C++11 and later. See docs/frameworks/first-framework.md.
 #pragma once
 
 #include <map>

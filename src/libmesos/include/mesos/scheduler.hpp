@@ -1,4 +1,4 @@
-// The scheduler driver for C++11 and later. See docs/frameworks/cpp.md.
+// The scheduler driver for C++11 and later. See docs/frameworks/first-framework.md.
 #pragma once
 
 #include <mesos/driver.hpp>
