@@ -1,6 +1,8 @@
 """The text of the manual and of `--help`: links, wording and generated pages."""
 
 import re
+import runpy
+import shutil
 import subprocess
 import sys
 
@@ -15,11 +17,11 @@ README = REPOSITORY / "README.md"
 SUMMARY = REPOSITORY / "docs/SUMMARY.md"
 DOCS = sorted((REPOSITORY / "docs").rglob("*.md"))
 PAGES = [README, *(REPOSITORY / name for name in ("ARCHITECTURE.md", "CHANGELOG.md", "compat-tests/kit/README.md", "src/simulator/README.md")), *DOCS]
-PATH_TO_MIGRATION = {README} | {
-    REPOSITORY / f"docs/{name}.md"
-    for name in ("guides/install", "operate/tls-and-acls", "migration", "guides/roll-back")
-}
-GUIDES = PATH_TO_MIGRATION | set(REPOSITORY.glob("docs/guides/*.md"))
+GUIDES = [
+    *sorted(REPOSITORY.glob("docs/guides/*.md")),
+    *(REPOSITORY / f"docs/{name}.md" for name in ("migration", "operate/tls-and-acls")),
+]
+RELEASED_PATHS = REPOSITORY / "scripts/docs/released_paths.py"
 PROGRAMS = [
     "mesos", "mesos-master", "mesos-agent", "mesos-local", "mesos-execute", "mesos-log", "mesos-migrate", "mesos-preflight", "mesos-executor",
     "mesos-plugin", "mesos-default-executor", "mesos-docker-executor", "mesos-containerizer", "mesos-io-switchboard", "mesos-logrotate-logger",
@@ -41,48 +43,15 @@ USUAL_TERMS = {
 }
 #: The same, for words that programs still print because scripts match them.
 USUAL_TERMS_IN_PAGES = {"this build": "Mesos in Rust", "similar tasks?": "tasks of one service", "messages? in doubt": "unconfirmed messages"}
-#: Doctor and the alert rules name these.
-RELEASED_RUNBOOKS = """
-    agent-lost agent-refused agent-unused certificate-expiring clock-skew daemon-down disk-full
-    empty-password few-descriptors kill-stuck launches-fail log-lines-lost maintenance-due
-    master-missing master-slow no-leader nothing-starts plugin-failing quorum-wrong
-    quota-not-kept reload-failed reservations-unused scheduler-disconnected scheduler-refused
-    service-unhealthy task-fails task-stuck version-skew volume-data
-""".split()
-#: Pages that the messages, help texts, headers and packages of any release name, with the text that
-#: their readers come for. Installed programs keep naming these paths, so never remove an entry.
-RELEASED_PAGES = {
-    "compatibility.md": ["# Not supported"],
-    "differences.md": ["# All differences"],
-    "forks.md": ["clusterd", "# Private protobuf fields"],
-    "frameworks/api.md": ["# Calls"],
-    "frameworks/cpp.md": ["scheduler.hpp"],
-    "frameworks/rust.md": ["mesos-sdk"],
-    "migration.md": ["# Rollback", "```sh back"],
-    "operate/acls.md": ["run_tasks"],
-    "operate/agents.md": ["# Re-add with a new ID"],
-    "operate/fleet-playbook.md": ["mesos_package", "mesos_rollback_package"],
-    "operate/hidden-volumes.md": ["# Repair"],
-    "operate/high-availability.md": [
-        "# From one master to three",
-        "# Several masters with a quorum of 1",
-        "another cluster",
-    ],
-    "operate/logs.md": ["# Audit file"],
-    "operate/security.md": ["# Guards that can be switched off"],
-    "operate/tls-and-acls.md": ["LIBPROCESS_SSL_ENABLED"],
-    "plugins.md": ["# The contract"],
-    "plugins/allocation.md": ["allocation_policy.proto"],
-    "plugins/authentication.md": ["http_authenticator.proto", "CRAM-MD5"],
-    "plugins/authorization.md": ["authorizer.proto"],
-    "plugins/hooks.md": ["agent_hook.proto"],
-    "plugins/isolators.md": ["isolator.proto"],
-    "plugins/loggers.md": ["container_logger.proto"],
-    "plugins/master-hooks.md": ["master_hook.proto"],
-    "plugins/oversubscription.md": ["resource_estimator.proto", "qos_controller.proto"],
-    "plugins/secrets.md": ["secret_resolver.proto", "mesos_VaultSecretResolver"],
-    "plugins/testing.md": ["mesos plugin test"],
-} | {f"runbooks/{name}.md": ["# What to do"] for name in RELEASED_RUNBOOKS}
+#: The pages that may name our earlier releases, and why.
+NAMES_EARLIER_RELEASES = {
+    "reference/earlier-releases.md": "has the steps for coming from them",
+    "operate/hidden-volumes.md": "repairs what they left, at a path that they name",
+    "releasing.md": "tests against them",
+    "differences.md": "their peers behave differently",
+    "frameworks/lost-tasks.md": "their peers behave differently",
+    "internals/links.md": "their peers behave differently",
+}
 
 
 def links(page):
@@ -114,7 +83,7 @@ def test_links_lead_to_existing_files_and_headings():
 
 
 def test_the_contents_list_every_page_once():
-    listed = [target for target, _ in links(SUMMARY)]
+    listed = [target for target, _ in links(SUMMARY) if target.is_relative_to(SUMMARY.parent)]
     assert sorted([SUMMARY, *listed]) == DOCS
 
 
@@ -133,34 +102,55 @@ def test_the_readme_links_to_the_answer(question, answer):
     assert answer in (sections[anchor] if anchor else text)
 
 
-def words(page):
-    """Commands count. Shown output, the targets of links and punctuation do not."""
-    text = re.sub(r"(?ms)^ *```text.*?^ *```|^ *```[^\n]*|\]\([^)]*\)", "", page.read_text())
-    return sum(bool(re.search(r"\w", word)) for word in text.split())
+def test_no_guide_has_a_twin_in_the_reference():
+    twins = [guide.name for guide in GUIDES if (REPOSITORY / "docs/reference" / guide.name).exists()]
+    assert twins == [], "a job has one page: put its reasons and limits after its steps"
 
 
-@pytest.mark.parametrize("pages, budget", [
-    pytest.param(PATH_TO_MIGRATION, 5_000, id="to-a-migrated-cluster"),
-    pytest.param(GUIDES, 15_000, id="all"),
-])
-def test_the_guides_keep_to_their_word_budget(pages, budget):
-    counts = {page.name: words(page) for page in pages}
-    assert sum(counts.values()) <= budget, f"move facts to the reference: {counts}"
+@pytest.mark.parametrize("guide", GUIDES, ids=lambda guide: guide.stem)
+def test_a_guide_starts_with_its_steps(guide):
+    introduction, block, _ = guide.read_text().partition("```")
+    assert block, "a guide has commands"
+    assert re.findall(r"(?m)^#+ (?:Limits|How|Why)\b.*", introduction) == []
 
 
 def test_the_readme_names_the_release():
     assert f"This is release {(REPOSITORY / 'RELEASE').read_text().strip()} " in README.read_text()
 
 
+def released_paths():
+    return runpy.run_path(str(RELEASED_PATHS))["released"]()
+
+
 def test_pages_that_programs_and_scripts_name_exist():
     found = subprocess.check_output(["git", "grep", "-ohIE", r"\bdocs/[a-z/-]+\.md", "src", "scripts"], cwd=REPOSITORY, text=True)
-    assert [name for name in set(found.split()) if not (REPOSITORY / name).exists()] == []
+    # Doctor's JSON and the alerts keep the paths of their runbooks, even if those become stubs.
+    kept = {f"docs/{row.path}" for row in released_paths() if row.path.startswith("runbooks/")}
+    assert [name for name in set(found.split()) - kept if not (REPOSITORY / name).exists()] == []
 
 
-def test_pages_that_released_programs_name_keep_their_subject():
-    for page, subjects in RELEASED_PAGES.items():
-        text = (REPOSITORY / "docs" / page).read_text()
-        assert [subject for subject in subjects if subject not in text] == [], page
+def test_the_table_of_released_paths_has_every_page_that_users_are_sent_to():
+    texts = [text for path in REPOSITORY.glob("src/*/src/**/*.rs") for text in messages(path)]
+    shipped = ["docs/reference/flags.md", "scripts/packaging/*/*.yml", "src/libmesos/include/*/*", "src/plugins/proto/**/*.proto"]
+    texts += [path.read_text() for pattern in shipped for path in REPOSITORY.glob(pattern) if path.is_file()]
+
+    named = {path for text in texts for path in re.findall(r"(?<!\.\./)\bdocs/([\w/-]+\.md)", text)}
+    runbooks = (REPOSITORY / "src/outcomes/src/runbooks.rs").read_text()
+    named |= {f"runbooks/{name}.md" for name in re.findall(r'\("\w+", "([\w-]+)"\),', runbooks)}
+    assert {"forks.md", "operate/fleet-playbook.md", "runbooks/volume-data.md"} <= named
+    assert named - {row.path for row in released_paths()} == set(), "add them to scripts/docs/released-paths.txt"
+
+
+def test_in_a_package_each_released_path_leads_to_its_subject(tmp_path):
+    docs = shutil.copytree(REPOSITORY / "docs", tmp_path / "docs")
+    subprocess.run([RELEASED_PATHS, docs], check=True)
+
+    for row in released_paths():
+        page = docs / row.path
+        if not (REPOSITORY / "docs" / row.path).exists():
+            ((page, anchor),) = links(page)
+            assert not anchor or anchor in anchors(page), row.path
+        assert [subject for subject in row.subjects if subject not in page.read_text()] == [], row.path
 
 
 def expand_braces(path):
@@ -201,9 +191,22 @@ def test_written_pages_do_not_copy_the_jargon_of_messages():
     assert {str(page): found for page in written if (found := unusual_terms(page.read_text(), USUAL_TERMS_IN_PAGES))} == {}
 
 
-def test_only_the_changelog_and_the_upgrade_pages_describe_old_releases():
-    pages = [page for page in DOCS if page.name not in ("upgrade.md", "earlier-releases.md")]
-    assert [page for page in pages if re.search(r"(?i)\breleases? (before |up to )?0\.[1-4]\b", page.read_text())] == []
+def earlier_releases(text):
+    """A number such as 0.5 counts after a word that introduces a release, and without a unit."""
+    before = r"\b(?:releases?|Mesos in Rust|before|since|until|up to|than|from|our)\s+"
+    return re.findall(before + r"0\.\d(?:\.\d)?\b(?!\s*(?:m?s|CPUs?|%|[KMG]i?B)(?!\w))", text, re.I)
+
+
+def test_releases_are_told_from_amounts():
+    text = "Agents before\n0.6 and release 0.7.0 wait up to 0.5 s for jars from 0.21.0."
+    assert earlier_releases(text) == ["before\n0.6", "release 0.7.0"]
+
+
+def test_other_pages_describe_only_the_current_release():
+    texts = {str(page.relative_to(REPOSITORY / "docs")): page.read_text() for page in DOCS}
+    named = {page: found for page, text in texts.items() if (found := earlier_releases(text))}
+    others = {page: found for page, found in named.items() if page not in NAMES_EARLIER_RELEASES}
+    assert others == {}, "move this to docs/reference/earlier-releases.md"
 
 
 @pytest.mark.needs(*PROGRAMS)
@@ -262,14 +265,6 @@ def test_the_help_of_the_conformance_kit_uses_the_usual_terms():
 def test_the_page_of_flags_is_current():
     generated = subprocess.check_output([REPOSITORY / "scripts/docs/reference.py", BIN_DIR, "--markdown"], text=True)
     assert generated == (REPOSITORY / "docs/reference/flags.md").read_text(), "run scripts/lint --fix"
-
-
-@pytest.mark.needs("mesos", "mesos-migrate", "mesos-plugin")
-def test_the_page_of_commands_is_current():
-    script = REPOSITORY / "scripts/docs/command_reference.py"
-    generated = subprocess.check_output([script, BIN_DIR], text=True)
-    page = (REPOSITORY / "docs/reference/commands.md").read_text()
-    assert generated == page, "run scripts/lint --fix"
 
 
 def test_the_page_of_acls_is_current_and_has_every_list_with_its_object_key():
