@@ -21,7 +21,7 @@ Each is `{{"values": [...]}}`, `{{"type": "ANY"}}` or `{{"type": "NONE"}}`.
 
 The first rule that matches both the principal and the object decides. `ANY` matches everything. `NONE` also matches everything,
 but denies the request. If no rule matches, the request is allowed unless the top-level key `permissive` is false.
-[TLS and access control](tls-and-acls.md) has a complete example.
+[Secure a cluster](tls-and-acls.md) has a complete example.
 
 An unknown name stops the daemon if ignoring it could allow more than the file intends.
 The error lists every place, such as `destroy_volumes[0].roles`.
@@ -42,9 +42,9 @@ The Values column shows what the object's `values` can contain:
 * Endpoints: {endpoints}.
 * None: use only `ANY` or `NONE`.
 
-`teardown_frameworks` also covers [killing single tasks](../reference/tasks.md#kill-a-task), with or without `--force`.
+`teardown_frameworks` also covers [killing single tasks](../guides/tasks.md#kill-a-task), with or without `--force`.
 For a session in a Docker container,
-`launch_nested_container_sessions_as_user` is checked for [the user that the command really runs as](../reference/tasks.md#run-a-command-in-a-task).
+`launch_nested_container_sessions_as_user` is checked for [the user that the command really runs as](../guides/tasks.md#run-a-command-in-a-task).
 
 `scripts/lint --fix` generates this page.
 

@@ -12,10 +12,11 @@ import pytest
 
 from formats.machine import NEW_NETWORK
 from harness import plain_image
+from harness.hosts import ADDRESSES
 from harness.long import long
 from harness.procedures import blocks
 from harness.scripted_registry import Registry
-from harness.shown_output import step
+from harness.shown_output import step, steps
 from suites.tools.support.machines import MARKS, MASTERS, machines, site  # noqa: F401
 
 pytestmark = [*MARKS, long]
@@ -35,16 +36,24 @@ def registry_on(host):
 
 @pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))
 @pytest.mark.needs("mesos-preflight")
-def test_images_come_from_the_default_registry_a_private_one_and_a_mirror(site):
+@pytest.mark.parametrize("directory, isolation", [
+    pytest.param("/etc/mesos-agent", "cgroups/cpu,filesystem/linux", id="new"),
+    pytest.param("/etc/mesos-slave", "cgroups/cpu", id="migrated"),
+])
+def test_images_come_from_the_default_registry_a_private_one_and_a_mirror(
+    site, directory, isolation
+):
     agent = site.host("agent1")
     with registry_on(agent) as hub, registry_on(agent) as own:
         hub.publish("busybox")
         own.publish("shop/web")
         own.publish("hub/library/alpine")
         own.demand(base64.b64encode(b"mesos:PASSWORD").decode())
-        site.configure("agent1", docker_registry=f"http://{hub.address}", isolation="cgroups/cpu")
+        site.configure("agent1", docker_registry=f"http://{hub.address}", isolation=isolation)
+        agent.run(f"test -d {directory} || mv /etc/mesos-agent {directory}")
 
         with site.reading("guides/images.md") as page:
+            page.do("isolators", "agent1")
             for label in "enable", "check", "login", "private", "mirror":
                 script = page.script(label).replace("https://", "http://")
                 printed = agent.run(script.replace("registry.example", own.address))
@@ -54,7 +63,7 @@ def test_images_come_from_the_default_registry_a_private_one_and_a_mirror(site):
 
             page.do("undo", "agent1")
             site.wait_registered()
-            assert agent.run("cat /etc/mesos-agent/isolation") == "cgroups/cpu\n"
+            assert agent.run(f"cat {directory}/isolation") == "cgroups/cpu,filesystem/linux\n"
             assert "plain" in site.run("mesos run -- echo plain")
 
 
@@ -80,7 +89,10 @@ def test_an_agent_is_added_and_removed_under_a_service(site):
 def test_an_agent_changes_its_rack_with_its_task_and_then_its_id(site):
     site.start_service(1)
     before = running_tasks(site)
-    with site.reading("guides/change-agent.md") as page:
+    with site.reading("operate/agents.md") as page:
+        page.do("preflight", "agent1")
+        page.do("restart", "agent1")
+        site.wait_registered()
         page.do("allow", "agent1")
         site.wait_registered()
         process = site.pid("agent1")
@@ -208,6 +220,31 @@ def test_prometheus_scrapes_all_daemons_and_old_logs_are_deleted(machines):
         old = machines.run("realpath /var/log/mesos/mesos-agent.INFO", "agent1").strip()
         machines.run(f"touch -d '15 days ago' {old}; systemctl start mesos-agent", "agent1")
         machines.wait(f"test ! -e {old}", "agent1")
+
+
+def test_a_certificate_is_created_for_a_new_machine_and_another_is_renewed(machines):
+    create = steps("operate/tls-and-acls.md")[0].script
+    machines.run("rmdir /etc/mesos/private\n" + create.replace("-days 365 ", "-days 10 "))
+    settings = ["ENABLED=true", "SUPPORT_DOWNGRADE=true"]
+    for file in "key", "cert", "ca":
+        settings.append(f"{file.upper()}_FILE=/etc/mesos/private/{file}.pem")
+    machines.write("/etc/default/mesos-master", "\n".join(f"LIBPROCESS_SSL_{s}" for s in settings))
+    machines.start_master()
+
+    with machines.reading("guides/certificates.md") as page:
+        page.do("create")
+        page.do("names")
+        page.do("renew")
+        page.do("reload")
+        renewed = machines.run("openssl x509 -noout -enddate -in /etc/mesos/private/cert.pem")
+        machines.wait(f"{page.script('check').strip()} | grep -F '{renewed.strip()}'")
+        page.see("check", varying=[r"(?<=notAfter=).*"])
+        machines.run(page.script("renew").replace("cd /etc/mesos/private", "cd ~/agent3"))
+
+    ca = "/etc/mesos/private/ca.pem"
+    machines.run(f"openssl x509 -noout -checkend {300 * 86400} -in /etc/mesos/private/cert.pem")
+    machines.run(f"curl -fsS --cacert {ca} https://master1:5050/health")
+    machines.run(f"openssl verify -CAfile {ca} -verify_ip {ADDRESSES['agent3']} ~/agent3/cert.pem")
 
 
 def test_a_password_is_rotated_under_a_service_and_then_revoked(machines):

@@ -101,10 +101,10 @@ def master1():
         yield master1
 
 
-def test_the_checks_of_the_guide_and_of_its_reference_pass(master1):
+def test_the_checks_of_the_guide_pass(master1):
     check = [one for one in steps(GUIDE) if one.label == "master1"][-1]
     check.check(without_run_progress(master1.run(check.script, 360)))
-    master1.run(step("reference/locked-cluster.md", "master1").script, 360)
+    master1.run(step(GUIDE, "master1-scheduler").script, 360)
 
 
 class Reader:
