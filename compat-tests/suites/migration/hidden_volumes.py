@@ -65,7 +65,7 @@ def start_writers(site):
 
 
 def follow_manual(label, **variables):
-    page = (REPOSITORY / "docs/guides/upgrade.md").read_text()
+    page = (REPOSITORY / "docs/operate/hidden-volumes.md").read_text()
     (block,) = re.findall(rf"```sh {label}\n(.*?) *```", page, re.S)
     subprocess.run(["sh", "-ec", textwrap.dedent(block)], env=os.environ | variables, check=True)
 

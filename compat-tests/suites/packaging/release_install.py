@@ -31,7 +31,6 @@ pytestmark = [long, pytest.mark.ours_only("the release is ours"),
               privileges.needs(privileges.MOUNTS)]
 CODENAMES = {"11": "bullseye", "12": "bookworm", "13": "trixie"}
 INSTALL_PAGE = "docs/guides/install.md"
-PACKAGES_PAGE = "docs/reference/install.md"
 DISK = {"persistence": {"id": "rows"}, "volume": {"container_path": "data", "mode": "RW"}}
 VOLUME = messages.scalar("disk", 16, role="dev", allocation_info={"role": "dev"}, disk=DISK)
 ROWS = "var/lib/mesos/volumes/roles/dev/rows/table"
@@ -135,7 +134,7 @@ def web_server(directory):
 
 def install(machine, repository):
     with web_server(repository) as url:
-        text = machine.run(f"repository={url}\n{blocks(PACKAGES_PAGE, 'console')}")
+        text = machine.run(f"repository={url}\n{blocks(INSTALL_PAGE, 'sh apt-repository')}")
     assert not re.search("^(W|Warning): ", text, re.M), text
 
 
@@ -230,8 +229,7 @@ def test_a_task_survives_an_upgrade_and_its_data_survives_a_purge(
     debian.write({"/etc/mesos-agent/resources": "cpus:2;mem:1024;disk:100;disk(dev):16"})
     start_cluster(debian)
     # With this isolator, the volume is a mount instead of a link.
-    debian.run("sed -i 's|$|,filesystem/linux|' /etc/mesos-agent/isolation; systemctl restart mesos-agent")
-    wait_for_agent(debian)
+    debian.run("grep filesystem/linux /etc/mesos-agent/isolation")
     master = f"{debian.address}:5050"
     batch = Batch(master, "upgrade", failover_timeout=3600)
     batch.accept(launch_writer)

@@ -12,6 +12,7 @@ import pytest
 
 from formats.machine import NEW_NETWORK
 from harness import plain_image
+from harness.cluster import BIN_DIR
 from harness.hosts import ADDRESSES
 from harness.long import long
 from harness.procedures import blocks
@@ -151,6 +152,7 @@ def grow_to_five_and_shrink(machines, page):
     page.see("check")
 
 
+@pytest.mark.needs("mesos-resolve")
 def test_a_task_and_a_quota_survive_while_masters_are_added_replaced_and_removed(machines):
     machines.start_zookeeper()
     machines.start_master(quorum=1)
@@ -159,7 +161,7 @@ def test_a_task_and_a_quota_survive_while_masters_are_added_replaced_and_removed
     before = running_tasks(machines)
     machines.run("mesos quota set web --limit cpus:3")
 
-    with machines.reading("guides/replace-master.md") as page:
+    with machines.reading("operate/high-availability.md") as page:
         machines.run(step("guides/backup.md", "backup").script + "systemctl stop mesos-master")
         copy_backup(machines)
         for label in "seed", "start":
@@ -174,8 +176,26 @@ def test_a_task_and_a_quota_survive_while_masters_are_added_replaced_and_removed
         page.see("check")
         grow_to_five_and_shrink(machines, page)
 
+        machines.run(f"ln -sf {BIN_DIR.resolve()}/mesos-resolve /usr/bin")
+        assert f"{ADDRESSES[leader_last(machines)[-1]]}:5050" in page.do("leader").split()
+
     assert "cpus:3" in machines.run("mesos quota show")
     assert running_tasks(machines) == before
+
+
+def lose_and_unpack_settings(machines, page):
+    """The archive alone must bring back what only master1 had."""
+    secrets = {"/srv/mesos-ca.key": "key", "/etc/mesos/private/ops.secret": "password"}
+    for path, text in secrets.items():
+        machines.write(path, text)
+
+    for name in MASTERS:
+        page.do("settings", name)
+    assert machines.run("stat -c %a mesos-settings.tar.gz") == "600\n"
+
+    machines.run("rm -r /etc/mesos* /etc/default/mesos* .mesos mesos-ca.key")
+    page.do("unpack")
+    assert {path: machines.run(f"cat {path}").strip() for path in secrets} == secrets
 
 
 def test_a_task_survives_a_restore_and_its_undoing(machines):
@@ -189,9 +209,12 @@ def test_a_task_survives_a_restore_and_its_undoing(machines):
         page.do("backup")
         copy_backup(machines)
         machines.run("mesos quota set web --limit cpus:2")
+        lose_and_unpack_settings(machines, page)
+        # A new package has this quorum.
+        machines.configure("master3", quorum=1)
 
-        for change, limit in ("restore", "cpus:3"), ("undo", "cpus:2"):
-            for label in "stop", change, "start":
+        for change, limit in (["quorum", "restore"], "cpus:3"), (["undo"], "cpus:2"):
+            for label in "stop", *change, "start":
                 for name in MASTERS:
                     page.do(label, name, varying=[r"old-[\d-]+"])
             page.see("check")

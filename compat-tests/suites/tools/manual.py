@@ -122,8 +122,9 @@ def test_five_fresh_machines_become_a_cluster_that_is_upgraded_and_locked(
         host.give(deb)
     install(hosts)
     upgrade(hosts[0])
-    list(follow("docs/operate/high-availability.md", hosts))
+    hosts[0].run(step("operate/high-availability.md", "leader").script)
     hosts[0].run("cd /usr/share; zgrep -q work_dir man/man8/mesos-agent.8.gz; test -s man/man1/mesos.1.gz\n"
+                 "grep -q first-framework.md doc/mesos/docs/frameworks/cpp.md\n"
                  "for file in bash-completion/completions/mesos*; do . $file; done; complete -p mesos; complete -p mesos-master | grep -q quorum=")
     steps = follow("docs/operate/tls-and-acls.md", hosts)
     next(steps)
@@ -166,7 +167,7 @@ def uninstall(agent):
 def share_and_maintain(host):
     """The guides that follow the locking, with the changes that their text asks for. Both agents are in the rack r1."""
     sharing = dict(blocks("docs/guides/share.md"))
-    maintenance = dict(blocks("docs/reference/drains.md"))
+    maintenance = dict(blocks("docs/guides/patch-machines.md"))
 
     def states():
         return [one["state"] for one in json.loads(host.run("mesos agent list -o json"))]
@@ -179,7 +180,7 @@ def share_and_maintain(host):
     login = '--cacert /etc/mesos/private/ca.pem -u "ops:$(cat /etc/mesos/private/ops.secret)" --location-trusted'
     script = script.replace("http://127.0.0.1", f"{login} https://master1")
     host.run(re.sub(r'"role": "db"|"id": "pg-data"', r'\g<0>, "principal": "ops"', script) + sharing["release"])
-    for label, state in (("announce", "active"), ("prepare", "deactivated"), ("drain", "drained"), ("finish", "active")):
+    for label, state in (("announce", "active"), ("prepare", "deactivated"), ("empty", "drained"), ("finish", "active")):
         host.run(maintenance[label].replace("node", "agent"))
         assert states() == [state] * 2
 

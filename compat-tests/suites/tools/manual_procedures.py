@@ -18,7 +18,7 @@ from harness.hosts import ADDRESSES, NAMES, Host
 from harness.long import long
 from harness.ports import free_port
 from harness.procedures import agent, blocks, follow, master  # noqa: F401
-from harness.shown_output import steps
+from harness.shown_output import step
 from harness.waiting import eventually
 from harness.zookeeper import missing
 
@@ -36,7 +36,7 @@ def wait_states(mesos, expected):
 
 def test_a_drained_agent_keeps_its_id_across_a_reboot_and_runs_tasks_again(master, agent, mesos):  # noqa: F811
     first = agent.registered_with_master()
-    (procedure,) = blocks("reference/drains.md", "sh reboot")
+    (procedure,) = blocks("guides/patch-machines.md", "sh reboot")
     drain, undrain = re.split("# Reboot.*", procedure)
     run(mesos, drain).check_returncode()
     agent.stop()
@@ -116,7 +116,8 @@ ZOOKEEPER_UNIT = "ExecStart=/usr/sbin/runuser -u zookeeper -- /usr/share/zookeep
 @long
 @pytest.mark.skipif(bool(why_not() or missing()), reason=str(why_not() or missing()))
 def test_three_machines_become_a_zookeeper_ensemble():
-    configure, check = steps("guides/zookeeper.md")
+    configure = step("guides/install.md", "zookeeper-configure")
+    check = step("guides/install.md", "zookeeper-check")
     names = "".join(f"{ADDRESSES[name]} zk{name[-1]} {name}\n" for name in NAMES[:3])
     with own_network(), contextlib.ExitStack() as stack:
         hosts = []
