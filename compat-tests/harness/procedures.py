@@ -34,8 +34,8 @@ def agent(daemons: Callable[[OurAgent], OurAgent], master: OurMaster) -> OurAgen
 
 
 def follow(mesos: Mesos, agent: OurAgent, label: str) -> None:
-    """Runs a block of change-agent.md line by line. The test stands in for systemd."""
-    (block,) = blocks("guides/change-agent.md", f"sh {label}")
+    """Runs a block of operate/agents.md line by line. The test stands in for systemd."""
+    (block,) = blocks("operate/agents.md", f"sh {label}")
     for line in block.splitlines():
         if line.startswith("systemctl stop"):
             agent.stop()

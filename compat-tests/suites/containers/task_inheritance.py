@@ -1,4 +1,4 @@
-"""What a task inherits from an agent with an unusual process state, and what it does not: the table in docs/reference/hosts.md."""
+"""What a task inherits from an agent with an unusual process state, and what it does not: the table in docs/reference/isolators.md."""
 
 import json
 import os

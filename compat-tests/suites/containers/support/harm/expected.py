@@ -1,7 +1,7 @@
 """The harm that each build is known to do. Any other harm fails a case.
 
 Target upstream tests what this file says of Apache Mesos 1.11.0. The limits of Mesos in Rust are
-those of docs/reference/volume-safety.md.
+those of docs/guides/volumes.md.
 """
 
 from .cases import Case
