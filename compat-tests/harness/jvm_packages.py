@@ -72,14 +72,18 @@ def pypi(minors: tuple[int, ...], requirement: str, *more: str) -> pathlib.Path:
     return cached(f"{name}-venv", "python3", lambda _: clients.virtual_environment(name, minors, requirement, *more))
 
 
-def conda_jdk(version: str) -> pathlib.Path:
-    """The prefix of conda-forge's OpenJDK."""
+def conda(name: str, version: str) -> pathlib.Path:
+    """The prefix of a package of conda-forge."""
     def install(target: pathlib.Path) -> None:
         channel = ["--override-channels", "-c", "conda-forge"]
         clients.run("micromamba", "create", "-q", "-y", "-p", target, *channel, package)
 
-    package = f"openjdk={version}"
-    return cached(f"openjdk-{version}", "micromamba", install)
+    package = f"{name}={version}"
+    return cached(f"{name}-{version}", "micromamba", install)
+
+
+def conda_jdk(version: str) -> pathlib.Path:
+    return conda("openjdk", version)
 
 
 def java_11() -> pathlib.Path:

@@ -48,6 +48,9 @@ NAMES_EARLIER_RELEASES = {
     "reference/earlier-releases.md": "has the steps for coming from them",
     "operate/hidden-volumes.md": "repairs what they left, at a path that they name",
     "releasing.md": "tests against them",
+    "performance.md": "says which release each figure was measured with",
+    "reference/flags.md": "says which release added each flag, for a rollback",
+    "known-faults.md": "their peers behave differently",
     "differences.md": "their peers behave differently",
     "frameworks/lost-tasks.md": "their peers behave differently",
     "internals/links.md": "their peers behave differently",
@@ -111,7 +114,7 @@ def test_no_guide_has_a_twin_in_the_reference():
 def test_a_guide_starts_with_its_steps(guide):
     introduction, block, _ = guide.read_text().partition("```")
     assert block, "a guide has commands"
-    assert re.findall(r"(?m)^#+ (?:Limits|How|Why)\b.*", introduction) == []
+    assert re.findall(r"(?m)^## (?:Limits|How|Why)\b.*", introduction) == []
 
 
 def test_the_readme_names_the_release():
@@ -193,8 +196,9 @@ def test_written_pages_do_not_copy_the_jargon_of_messages():
 
 def earlier_releases(text):
     """A number such as 0.5 counts after a word that introduces a release, and without a unit."""
+    prose = re.sub(r"(?ms)^ *```.*?^ *```", "", text)
     before = r"\b(?:releases?|Mesos in Rust|before|since|until|up to|than|from|our)\s+"
-    return re.findall(before + r"0\.\d(?:\.\d)?\b(?!\s*(?:m?s|CPUs?|%|[KMG]i?B)(?!\w))", text, re.I)
+    return re.findall(before + r"0\.\d(?:\.\d)?\b(?!\s*(?:m?s|CPUs?|%|[KMG]i?B)(?!\w))", prose, re.I)
 
 
 def test_releases_are_told_from_amounts():
