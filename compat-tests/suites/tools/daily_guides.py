@@ -115,6 +115,22 @@ def test_an_agent_changes_its_rack_with_its_task_and_then_its_id(site):
     assert [agent["id"][-2:] for agent in site.listed("agent")] == ["S1"]
 
 
+def test_an_agent_of_the_install_guide_isolates_mounts_and_survives_a_change_of_rack(machines):
+    machines.start_master()
+    machines.install_agent("agent1")
+    machines.run(step("guides/install.md", "agents").script, "agent1")
+    machines.wait_registered()
+    assert "filesystem/linux" in machines.run("curl -fsS agent1:5051/flags")
+
+    machines.start_service(1)
+    before = running_tasks(machines)
+
+    machines.write("/etc/mesos-agent/attributes/rack", "r2", "agent1")
+    machines.run("systemctl restart mesos-agent", "agent1")
+    machines.wait("mesos agent show agent1 | grep rack:r2")
+    assert running_tasks(machines) == before
+
+
 def running_tasks(site):
     return [task["id"] for task in site.listed("task") if task["state"] == "TASK_RUNNING"]
 
