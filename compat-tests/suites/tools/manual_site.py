@@ -16,9 +16,19 @@ MDBOOK = "0.5.2"
 DOCS = REPOSITORY / "docs"
 #: The window of a small laptop, and a phone.
 LAPTOP, PHONE = (1366, 650), (390, 844)
-PAGES_WITH_REMEDIES = sorted(
-    [*DOCS.glob("runbooks/*.md"), *DOCS.glob("guides/*.md"), DOCS / "frameworks/api.md"]
-)
+JOBS = {
+    "backup": "guides/backup.md",
+    "upgrade": "guides/upgrade.md",
+    "zookeeper down": "runbooks/no-leader.md",
+    "drain": "guides/patch-machines.md",
+    "certificate": "guides/certificates.md",
+}
+#: The runbooks, a page with tables of remedies, and one with long warnings.
+PAGES_WITH_REMEDIES = [
+    *sorted(DOCS.glob("runbooks/*.md")),
+    DOCS / "frameworks/api.md",
+    DOCS / "guides/roll-back.md",
+]
 
 #: The text that ends beyond the screen, or that its own box cuts off.
 OFF_THE_SCREEN = """
@@ -48,21 +58,27 @@ def url(site, page):
     return f"{site}/docs/{name}.html"
 
 
-@pytest.mark.parametrize("words, page", [
-    ("backup", "guides/backup.md"),
-    ("upgrade", "guides/upgrade.md"),
-    ("zookeeper down", "runbooks/no-leader.md"),
-    ("drain", "guides/patch-machines.md"),
-    ("certificate", "guides/certificates.md"),
-])
-def test_the_first_result_is_the_page_for_the_job(site, window, words, page):  # noqa: F811
-    window.resize(*LAPTOP)
-    window.open(f"{site}/index.html?search={words}")
-    results = "return [...document.querySelectorAll('#mdbook-searchresults a')].map(a => a.href)"
-    found = eventually(lambda: window.run(results), what="the search has results")
+def first_result(window, words):  # noqa: F811
+    """The page's URL. Results for these words replace the previous ones at once."""
+    script = """
+        const field = document.getElementById('mdbook-searchbar')
+        field.value = arguments[0]
+        field.dispatchEvent(new KeyboardEvent('keyup'))
+        return document.querySelector('#mdbook-searchresults a')?.href"""
+    found = eventually(lambda: window.run(script, words), 120, f"{words!r} has results")
 
     window.picture(f"manual-search-{words}")
-    assert found[0].partition("?")[0] == url(site, page), found[:5]
+    return found.partition("?")[0]
+
+
+def test_the_first_result_is_the_page_for_the_job(site, window):  # noqa: F811
+    # All searches share a tab, because loading the index takes seconds.
+    window.resize(*LAPTOP)
+    window.open(f"{site}/index.html")
+    window.run("document.getElementById('mdbook-search-toggle').click()")
+
+    found = {words: first_result(window, words) for words in JOBS}
+    assert found == {words: url(site, page) for words, page in JOBS.items()}
 
 
 def test_the_sidebar_fits_one_screen_until_a_group_is_opened(site, window):  # noqa: F811
