@@ -20,6 +20,9 @@ pub enum UrlError {
     /// One of the servers has no host or no port.
     #[error("Failed to parse '{0}' among the ZooKeeper servers: expecting 'host:port'")]
     Server(String),
+    /// Nothing is quoted, because any part could belong to the password.
+    #[error("The ZooKeeper user or password seems to contain a slash ('/'), which begins the URL's path: use one without a slash")]
+    SlashInPassword,
     /// The URL names no server.
     #[error("Expecting 'host:port' for at least one ZooKeeper server in the URL")]
     NoServer,
@@ -52,6 +55,9 @@ impl Url {
             Some((credentials, servers)) => (Some(credentials.to_owned()), servers),
             None => (None, authority),
         };
+        if has_slash_in_password(servers, path) {
+            return Err(UrlError::SlashInPassword);
+        }
         Ok(Url { credentials, servers: servers.to_owned(), path: path.to_owned() })
     }
 
@@ -87,6 +93,15 @@ impl Url {
     pub fn below(&self, name: &str) -> Url {
         Url { path: format!("{}/{name}", self.node()), ..self.clone() }
     }
+}
+
+/// Whether `servers` and the start of `path` are really parts of a password.
+fn has_slash_in_password(servers: &str, path: &str) -> bool {
+    let Some((_, rest)) = path.rsplit_once('@') else { return false };
+    let after_login = rest.split('/').next().unwrap_or_default();
+
+    // A znode's name may contain an `@`, and the start of a password may look like a port.
+    Server::parse_list(servers).is_err() || Server::parse_list(after_login).is_ok()
 }
 
 /// Never shows the password.
@@ -129,6 +144,17 @@ mod tests {
     #[test]
     fn a_password_is_not_shown() {
         assert_eq!(format!("{:?}", Url::parse("zk://u:secret@h:1/p").unwrap()), "zk://***@h:1/p");
+    }
+
+    #[test]
+    fn a_password_with_a_slash_is_refused_without_being_quoted() {
+        for password in ["ab/cd", "/ab", "ab/", "12/ab", "a@b/c", "a,b/c/d@e"] {
+            for place in ["h:1/mesos", "h:1,i:1"] {
+                assert_eq!(Url::for_election(&format!("zk://u:{password}@{place}")), Err(UrlError::SlashInPassword), "{password}");
+            }
+        }
+        assert_eq!(Url::for_election("zk://u:ab/cd@h/mesos"), Err(UrlError::SlashInPassword));
+        assert_eq!(Url::for_election("zk://u:p@h:1/team@site/mesos").unwrap().path, "/team@site/mesos");
     }
 
     #[test]
