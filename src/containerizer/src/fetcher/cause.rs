@@ -12,8 +12,31 @@ const LONGEST_CAUSE: usize = 1000;
 
 /// What may be the `user:password@` of a URI.
 fn login(uri: &str) -> Option<&str> {
-    let (_, rest) = uri.split_once("://")?;
+    let (scheme, mut rest) = uri.split_once("://")?;
+    let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+    if ["http", "https"].contains(&scheme) && is_whole_authority(authority, path) {
+        rest = authority;
+    }
+
     rest.get(..=stout::secrets::login_length(rest)?)
+}
+
+/// Whether `authority` ends with a server, and not in the middle of a password that has a slash.
+fn is_whole_authority(authority: &str, path: &str) -> bool {
+    let server = authority.rsplit('@').next().unwrap_or_default();
+    let (host, port) = match server.rsplit_once(':') {
+        Some((host, port)) if !server.ends_with(']') => (host, Some(port)),
+        _ => (server, None),
+    };
+    if port.is_some_and(|port| port.parse::<u16>().is_err()) {
+        return false;
+    }
+
+    // As in `/@scope/package`.
+    let has_only_scopes = path.matches('@').count() == path.matches("/@").count();
+    // After an `@`, a dot alone could still be part of a password.
+    let is_host_name = host.contains(['.', '[']) && (port.is_some() || server == authority);
+    has_only_scopes || is_host_name
 }
 
 /// A URI without credentials and query.
@@ -75,6 +98,15 @@ mod tests {
     fn a_redacted_uri_has_nothing_that_may_be_a_password() {
         for (uri, shown) in [
             ("http://host/@shop/a.tgz", "http://host/@shop/a.tgz"),
+            ("http://host:81/@shop/a.tgz", "http://host:81/@shop/a.tgz"),
+            ("http://me:pw@host:81/@shop/a", "http://host:81/@shop/a"),
+            ("https://me:pw@host/@shop/a", "https://host/@shop/a"),
+            ("http://[::1]/a@1/b", "http://[::1]/a@1/b"),
+            ("https://cdn.test/a@1/b?k=x@y", "https://cdn.test/a@1/b"),
+            ("http://me:pw@10.0.0.1:81/a@1", "http://10.0.0.1:81/a@1"),
+            ("http://me:pass/@host/a", "http://...@host/a"),
+            ("http://m.e:pa/ss@host/a", "http://...@host/a"),
+            ("http://me:p@s.s/s@host/a", "http://...@host/a"),
             ("http://me:p@ss@host:81/a.tgz?k=x", "http://host:81/a.tgz"),
             ("http://host:81/a?k=x@y&token=z", "http://..."),
             ("http://me:12/ss@host/a", "http://...@host/a"),
