@@ -5,6 +5,8 @@ import json
 import os
 import pty
 import subprocess
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from harness import cluster as clusters
@@ -65,13 +67,42 @@ def test_a_password_goes_only_to_daemons_that_ask_for_it(daemons, tmp_path, monk
 
         migrate = Migrate(tmp_path, master.address)
         account = 'principal = "ops"\nsecret = "hunter2"\n'
-        migrate.settings.write_text(migrate.settings.read_text() + account)
+        migrate.settings.write_text(f"{migrate.settings.read_text()}{account}[agent]\n{account}")
         assert migrate.report("plan") == plan
         assert fleet.groups_with_passwords() == []
 
     ((text, names),) = of_machines(plan, "not_checked").items()
     assert "rejects the password" in text and "[agent]" in text and names == ["other"]
     assert builds(status)["same"] == our_build() and builds(status)["other"].startswith("Mesos in Rust")
+
+
+def test_the_password_that_is_saved_for_masters_goes_to_no_agent(daemons, tmp_path, monkeypatch):
+    monkeypatch.setattr(http, "CREDENTIALS", "ops:hunter2")
+    users = credentials(tmp_path / "users", "ops", "hunter2")
+    master = daemons(clusters.OurMaster({"credentials": users, "authenticate_http_readonly": "true"})).start()
+    agent = daemons(clusters.OurAgent(master.address)).start()
+    sent = []
+
+    class Stranger(BaseHTTPRequestHandler):
+        def do_GET(self):
+            sent.append(self.headers["Authorization"])
+            self.send_error(401)
+
+        do_POST = do_GET
+
+    # The master lists a stopped agent, and another server takes its address.
+    agent.kill()
+    with ThreadingHTTPServer(("127.0.0.1", agent.port), Stranger) as stranger:
+        threading.Thread(target=stranger.serve_forever, args=(0.05,), daemon=True).start()
+        for options in [], ["--principal=ops"]:
+            migrate = Migrate(tmp_path, master.address, *options)
+            migrate.settings.write_text(migrate.settings.read_text() + 'principal = "ops"\nsecret = "hunter2"\n')
+            migrate.report("status")
+            (text,) = of_machines(migrate.report("plan"), "not_checked")
+            assert "The agent requires a password" in text and "[agent]" in text
+        stranger.shutdown()
+
+    assert set(sent) == {None}
 
 
 def test_progress_is_shown_on_a_terminal(daemons, tmp_path):

@@ -153,15 +153,16 @@ pub fn read_secret(path: &Path) -> Result<String, Failure> {
     Ok(stout::text::decode(&bytes).trim_end_matches(['\r', '\n']).to_owned())
 }
 
-/// The credential that is not, or not wholly, in the settings file. It is for master and agents alike.
+/// The credential that is not, or not wholly, in the settings file. It is for master and agents alike, so it never has the secret that
+/// is saved for the masters: whatever answers at an agent's address could collect that.
 fn given_credential(options: &Options, master: &Daemon) -> Result<Option<(String, String)>, Failure> {
     let Some(principal) = options.principal.as_ref().or(master.principal.as_ref()) else {
         return if options.secret_file.is_some() { Err(Failure::new("--secret-file needs --principal")) } else { Ok(None) };
     };
-    let saved = master.secret.clone().filter(|_| master.principal.as_ref() == Some(principal));
-    let secret = match (&options.secret_file, saved.or_else(|| std::env::var("MESOS_CLI_SECRET").ok())) {
+    let is_saved = master.secret.is_some() && master.principal.as_ref() == Some(principal);
+    let secret = match (&options.secret_file, std::env::var("MESOS_CLI_SECRET").ok()) {
         (Some(path), _) => read_secret(path)?,
-        (None, _) if options.principal.is_none() && master.secret.is_some() => return Ok(None),
+        (None, _) if is_saved => return Ok(None),
         (None, Some(secret)) => secret,
         (None, None) if terminal::present() => terminal::ask_secret(principal)?,
         (None, None) if options.principal.is_none() => return Ok(None),

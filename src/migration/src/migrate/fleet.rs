@@ -78,18 +78,9 @@ impl Machine {
 
 /// The cluster that the options name. Its `master` is the leader.
 pub async fn connect(options: &Options) -> Result<Cluster, Failure> {
-    let cluster = with_agent_password(Cluster::find(options).await?);
+    let cluster = Cluster::find(options).await?;
     follow_leader(&cluster.master).await?;
     Ok(cluster)
-}
-
-/// Uses the masters' password for agents that have none. [`survey`] sends it only on demand.
-pub fn with_agent_password(mut cluster: Cluster) -> Cluster {
-    let for_agents = &mut cluster.settings.agent.credential;
-    if for_agents.is_none() {
-        for_agents.clone_from(&cluster.master.access.credential);
-    }
-    cluster
 }
 
 /// The masters that the options or ZooKeeper name, the leader, and then the agents that it has admitted.

@@ -92,6 +92,10 @@ fn missing_access(machine: &Machine, failure: &Failure) -> &'static str {
     let has_password = server.is_some_and(|server| server.access.credential.is_some());
 
     match (status, machine.daemon()) {
+        (Some(401), Daemon::Agent) if !has_password => {
+            "The agent requires a password: put an account of its --http_credentials under \
+             [agent] in the settings file"
+        }
         (Some(401), _) if !has_password => {
             "The daemon requires a password: use --principal, or the settings file"
         }

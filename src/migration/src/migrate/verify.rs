@@ -119,11 +119,11 @@ async fn connect(
         )));
     }
     follow_leader(&master).await?;
-    Ok(super::fleet::with_agent_password(Cluster {
+    Ok(Cluster {
         master,
         format,
         settings: settings.clone(),
-    }))
+    })
 }
 
 /// What another round could bring; `None` if the result is final.
