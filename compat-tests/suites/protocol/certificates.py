@@ -1,5 +1,6 @@
 """Daemons export the earliest expiry in their certificate chain, and drivers pick up renewed certificates."""
 
+import json
 import re
 import shutil
 import signal
@@ -11,7 +12,7 @@ import time
 import pytest
 
 from harness import http
-from harness.cluster import BIN_DIR, Daemon, OurMaster, plain_environment
+from harness.cluster import BIN_DIR, Daemon, OurAgent, OurMaster, plain_environment
 from harness.ports import free_port
 from harness.waiting import eventually
 
@@ -61,6 +62,30 @@ def test_the_metric_has_the_earliest_date_of_the_chain_in_use(daemons, tmp_path,
         assert (ssl.get_server_certificate(("127.0.0.1", master.port)), days_left(master)) == (served, min(days) - 1)
         master.signal(signal.SIGHUP)
         eventually(lambda days=days: days_left(master) == min(days))
+
+
+@pytest.mark.needs("mesos-agent")
+def test_the_metric_follows_the_files_of_the_executors_certificate(daemons, tmp_path):
+    def executors_days_left():
+        series = r'(?m)^mesos_tls_certificate_expiry_time_seconds\{certificate="executors"\} (\S+)'
+        found = re.search(series, http.get(agent.address, "/metrics/prometheus").text)
+        return found and round((float(found[1]) - time.time()) / 86400)
+
+    issue(tmp_path, "own", 90)
+    issue(tmp_path, "executor", 3)
+    of_executors = json.dumps(variables(tmp_path, KEY_FILE="executor.key", CERT_FILE="executor.pem"))
+    own = variables(tmp_path, KEY_FILE="own.key", CERT_FILE="own.pem")
+    master = daemons(OurMaster()).start()
+    agent = daemons(OurAgent(master.address, {"executor_environment_variables": of_executors}, environment=own)).start()
+    assert (days_left(agent), executors_days_left()) == (90, 3)
+
+    issue(tmp_path, "executor", 30)
+    assert executors_days_left() == 30
+    (tmp_path / "executor.pem").unlink()
+    assert executors_days_left() is None
+
+    # With TLS, the agent waits longer than the flag's default.
+    assert http.get_json(agent.address, "/flags")["flags"]["executor_reregistration_timeout"] == "15secs"
 
 
 @pytest.mark.needs("mesos-execute")

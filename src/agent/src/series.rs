@@ -7,11 +7,13 @@ use authorizer::Action;
 use containerizer::Containerizer;
 use daemon::authorization::{SharedAuthorizer, subject};
 use daemon::series::Wanted;
+use libprocess::Config;
 use libprocess::metrics::Metrics;
 use libprocess::metrics::exposition::Kind::{self, Counter, Gauge};
 use libprocess::metrics::exposition::{Exposition, Labels};
 use proto::mesos::ResourceStatistics;
 
+use crate::flags::AgentFlags;
 use crate::shell::{Handle, PROCESS_ID};
 use crate::views::live_executors;
 use crate::views::viewer::Viewer;
@@ -50,6 +52,30 @@ pub(crate) fn install(
                 .frameworks(&agent.state());
             tasks(all, &shown, &Wanted::by(request, "task_labels"));
             Wanted::by(request, "attributes").add_attributes(all, None, &shown.info.attributes);
+        }
+    });
+}
+
+/// Adds the expiry of the certificate in `--executor_environment_variables`. Each new executor reads
+/// the files itself, so each scrape does too.
+pub(crate) fn watch_executor_certificate(metrics: &Metrics, flags: &AgentFlags) {
+    let variables = flags.executors.environment().into_iter().flatten();
+    let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let Ok(Config { tls, .. }) = Config::from_vars(variables) else {
+        return;
+    };
+
+    // A relative path names a file in each sandbox.
+    let is_on_host = tls.cert_file.iter().any(|path| path.starts_with('/'));
+    if !tls.enabled || !is_on_host {
+        return;
+    }
+
+    metrics.collector(None, move |_, all| {
+        if let Some(expiry) = tls.certificate_expiry() {
+            let help = "Earliest expiry in the TLS certificate chain in use, in seconds since 1970.";
+            all.family("mesos_tls_certificate_expiry_time_seconds", Gauge, help)
+                .set(Labels::new([("certificate", "executors")]), expiry as f64);
         }
     });
 }

@@ -163,6 +163,7 @@ impl Services<'_> {
         );
         self.dropped_fields.install(&all);
         series::install(&all, self.handle, &self.containerizer, &self.authorizer);
+        series::watch_executor_certificate(&all, self.flags);
         for (name, pulls) in pulls.0 {
             pulls
                 .into_iter()
@@ -232,6 +233,11 @@ impl Services<'_> {
             socket
                 .as_ref()
                 .map(|socket| ("domain_socket_location".to_owned(), socket.path.clone())),
+        );
+        let timeout = super::start::reregistration_timeout(self.flags, self.node);
+        effective.insert(
+            "executor_reregistration_timeout".to_owned(),
+            timeout.to_string(),
         );
         let context = Context {
             providers,

@@ -174,7 +174,7 @@ async fn run_phases(
 /// After a restart, all executors share the CPUs for their TLS handshakes, which can take longer
 /// than the flag's default. Executors still retry as often as that default requires, so that their
 /// tasks survive a rollback.
-fn reregistration_timeout(flags: &Loaded<AgentFlags>, node: &Node) -> stout::Duration {
+pub(super) fn reregistration_timeout(flags: &Loaded<AgentFlags>, node: &Node) -> stout::Duration {
     if node.config().tls.enabled && !flags.is_given("executor_reregistration_timeout") {
         agent_core::config::MAX_EXECUTOR_REREGISTRATION_TIMEOUT
     } else {

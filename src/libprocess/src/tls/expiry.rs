@@ -63,6 +63,18 @@ fn valid_until(certificate: &X509Ref, known: &[X509]) -> Option<i64> {
     expiry(certificate).into_iter().chain(above).min()
 }
 
+impl TlsConfig {
+    /// The earliest expiry in the chain that the files have now, in seconds since 1970. Blocks.
+    pub fn certificate_expiry(&self) -> Option<i64> {
+        let path = PathBuf::from(self.cert_file.as_ref()?);
+        // Reading a pipe could block for good.
+        let pem = path.is_file().then(|| std::fs::read(path))?.ok()?;
+
+        let own = X509::from_pem(&pem).ok()?;
+        of_chain(&own, self)
+    }
+}
+
 impl Node {
     /// The earliest expiry in the certificate chain that a daemon uses, in seconds since 1970.
     pub fn certificate_expiry(&self) -> Option<i64> {
