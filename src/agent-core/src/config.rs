@@ -105,6 +105,8 @@ pub struct Config {
     pub time_to_settle: Duration,
     /// How long a restarted agent waits for its executors.
     pub executor_reregistration_timeout: Duration,
+    /// `--authenticate_http_executors`.
+    pub authenticates_executors: bool,
     /// The longest pause between an executor's attempts to subscribe.
     pub subscription_backoff_max: Duration,
     /// `--executor_reregistration_retry_interval`.
@@ -180,6 +182,7 @@ impl Config {
             executor_registration_timeout: Duration::from_mins(1),
             time_to_settle: Duration::ZERO,
             executor_reregistration_timeout: Duration::from_secs(2),
+            authenticates_executors: false,
             subscription_backoff_max: Duration::from_secs(2),
             executor_reregistration_retry_interval: None,
             executor_shutdown_grace_period: Duration::from_secs(5),

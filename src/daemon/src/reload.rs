@@ -95,7 +95,7 @@ impl Reload {
                 Ok(if content(&path) == first {
                     Reread::Same
                 } else {
-                    Reread::NeedsRestart("it has changed, but is read only at the start")
+                    Reread::NeedsRestart(restart_reason(flag))
                 })
             });
         }
@@ -262,6 +262,17 @@ impl Reload {
             "Finished reloading: {reloaded} reloaded, {same} unchanged, {waiting} not reloadable, {failed} failed"
         );
         self
+    }
+}
+
+/// What the log says about a changed file of [`AT_START`].
+fn restart_reason(flag: &str) -> &'static str {
+    match flag {
+        "jwt_secret_key" => {
+            "drain the agent first, or restore the previous key. With --authenticate_http_executors, \
+             the restart ends the tasks of HTTP executors whose tokens that key has signed"
+        }
+        _ => "it has changed, but is read only at the start",
     }
 }
 

@@ -15,6 +15,9 @@ use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, TaskId};
 use crate::state::{AgentState, Connection, ExecutorState, FrameworkState};
 use crate::timers::Timer;
 
+const REFUSED_TOKENS: &str = "If the agent's --jwt_secret_key has been set or changed since the executor started, \
+    the agent has refused it: drain an agent before such a change";
+
 impl Agent {
     pub(super) fn reregister_executor(&mut self, from: &Pid, message: ReregisterExecutorMessage) {
         let framework_id = FrameworkId::from(&message.framework_id);
@@ -171,11 +174,13 @@ impl Agent {
             .collect();
         for executor in missing {
             info!(self, [executor], "Killing un-reregistered executor {executor}");
-            let termination = self.agent_caused(
-                &executor.framework,
-                Reason::ExecutorReregistrationTimeout,
-                format!("Executor did not reregister within {within}"),
-            );
+            let mut message = format!("Executor did not reregister within {within}");
+            // A refused token never reaches the core, so it looks like a silent executor.
+            if self.config.authenticates_executors && matches!(executor.connection, Connection::Http(_)) {
+                message += &format!(". {REFUSED_TOKENS}");
+                warning!(self, [executor], "Executor {executor} has not subscribed. {REFUSED_TOKENS}");
+            }
+            let termination = self.agent_caused(&executor.framework, Reason::ExecutorReregistrationTimeout, message);
             self.destroy_executor(&executor.container, Some(termination));
         }
         // Their frameworks will be told that they are lost, so they must not run on.

@@ -184,6 +184,7 @@ fn copy_flags(flags: &AgentFlags, config: &mut Config) {
     config.executor_registration_timeout = executors.executor_registration_timeout;
     config.time_to_settle = agent_core::config::TIME_TO_SETTLE;
     config.executor_reregistration_timeout = executors.executor_reregistration_timeout;
+    config.authenticates_executors = flags.security.authenticate_http_executors;
     config.subscription_backoff_max = executors.executor_reregistration_timeout;
     config.executor_reregistration_retry_interval =
         executors.executor_reregistration_retry_interval;
