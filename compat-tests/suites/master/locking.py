@@ -1,5 +1,8 @@
 """docs/operate/tls-and-acls.md, followed on a cluster that runs a command task and a task group."""
 
+import re
+import shlex
+
 import pytest
 
 from harness import http
@@ -12,7 +15,7 @@ from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import group
 from harness.waiting import eventually, never
 
-pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs("mesos", "mesos-master", "mesos-agent")]
+pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs("mesos", "mesos-preflight", "mesos-master", "mesos-agent")]
 
 
 def refusal(master, framework):
@@ -44,10 +47,13 @@ def test_a_running_cluster_is_locked_without_losing_a_task(daemons, tmp_path, mo
 
     def follow(block):
         local = {"/etc/": f"{tmp_path}/", "/var/lib/mesos": str(agent.work_dir), "systemctl": ":"}
+        # No wrapper starts this agent, so the check cannot find the edited settings by itself.
+        settings = f"set -a; . {tmp_path}/default/mesos; . {tmp_path}/default/mesos-agent"
+        check = f"({settings}; mesos-preflight agent {shlex.join(agent.arguments())})"
         local["nobody"] = batch.scheduler.framework["user"]
         for theirs, ours in (local | {"master1 master2 master3 agent1 agent2": "localhost"}).items():
             block = block.replace(theirs, ours)
-        done = run(mesos, block)
+        done = run(mesos, block.replace("pidof", "echo").replace("mesos-preflight $pid", check))
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -80,12 +86,17 @@ def test_a_running_cluster_is_locked_without_losing_a_task(daemons, tmp_path, mo
     assert mesos.json("framework show old")["principal"] == "batch"
     launch_group(batch, "new-pod")
     batch.start("new-web", "echo hello; sleep 600")
-    assert "NOT LOCKED" in follow(lock)
+    said = follow(lock)
+    assert "NOT LOCKED" in said and "a restart ends task 'pod'" in said and "new-" not in said
     assert running() == {"web", "pod", "new-pod", "new-web"}
 
-    for name in "web", "pod":
-        batch.scheduler.kill(name)
-    batch.wait(["web", "pod"], ["TASK_KILLED"])
+    # A v0 executor needs no token, but this one has no TLS.
+    batch.scheduler.kill("pod")
+    batch.wait(["pod"], ["TASK_KILLED"])
+    assert re.search("(?s)PROBLEM [^\n]*executor 'web'.*NOT LOCKED", follow(lock))
+
+    batch.scheduler.kill("web")
+    batch.wait(["web"], ["TASK_KILLED"])
     eventually(lambda: "NOT LOCKED" not in follow(lock), 60, interval=0.3)
     configure(agent)
     agent.start(wait=False)

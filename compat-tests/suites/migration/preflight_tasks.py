@@ -1,6 +1,9 @@
 """`mesos-preflight` names the tasks that a restart of their agent would end, and prints JSON."""
 
 import json
+import os
+import re
+import signal
 import subprocess
 
 import pytest
@@ -66,19 +69,82 @@ def test_a_task_without_checkpoint_is_named_and_ends_with_its_agent(start):
     assert fragile.wait(["web"])[0]["state"] == "TASK_LOST"
 
 
-def test_flags_that_would_end_tasks_with_checkpoint_are_problems(start, tmp_path):
-    agent, _ = start()
+@pytest.mark.parametrize("has_password", [False, True], ids=["open", "password"])
+def test_flags_that_would_end_tasks_with_checkpoint_are_problems(start, tmp_path, has_password):
+    (tmp_path / "users").write_text(USERS)
+    locked = {"authenticate_http_readonly": "true", "http_credentials": tmp_path / "users"}
+    agent, durable = start(**locked if has_password else {})
+    durable.launch(["ended"], "true")
+    durable.finish(["ended"])
+    found = report(agent.process.pid)
+    assert causes(found) == {} and "Apache's command executor" not in str(found)
+
     for flags, cause in [({"recover": "cleanup"}, "recover_cleanup"), ({"work_dir": tmp_path}, "other_work_dir"),
                          ({"containerizers": "docker"}, "missing_containerizer")]:
         found = report("agent", *successor(agent, **flags).arguments(), status=1)
-        assert causes(found) == {"db": cause} and any("a restart ends task 'db'" in text for text in found["problems"])
+        # Another work directory has no checkpoint that names the task.
+        name = "executor db" if has_password and "work_dir" in flags else "db"
+        assert causes(found) == {name: cause} and any(re.match("a restart ends .*'db'", text) for text in found["problems"])
+
+
+def test_a_task_that_has_not_reached_its_executor_is_found_behind_a_password(start, tmp_path):
+    (tmp_path / "users").write_text(USERS)
+    agent, durable = start(authenticate_http_readonly="true", http_credentials=tmp_path / "users")
+    executor = {"executor_id": {"value": "mute"}, "command": {"value": f"touch {tmp_path}/started; {SLEEP}"}}
+
+    def launch(offer):
+        task = command_task("late", offer, "") | {"executor": executor}
+        del task["command"]
+        return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
+
+    durable.accept(launch)
+    eventually((tmp_path / "started").exists)
+    assert causes(report(agent.process.pid)) == {"late": "staging"}
+
+
+def test_a_new_key_is_a_problem_and_the_log_and_the_status_name_it(start, tmp_path):
+    (key := tmp_path / "key").write_text("first-key")
+    (tmp_path / "users").write_text(USERS)
+    agent, durable = start(authenticate_http_executors="true", authenticate_http_readonly="true", jwt_secret_key=key,
+                           http_credentials=tmp_path / "users", http_command_executor="true", executor_reregistration_timeout="1secs")
+    assert "accepts the tokens of 1 running" in str(report(agent.process.pid)["passed"])
+
+    key.write_text("second-key")
+    found = report(agent.process.pid, status=1)
+    assert causes(found) == {"db": "executor_key"} and "drain the agent first" in found["problems"][0]
+    assert not any(secret in str(found) for secret in ("first-key", "second-key", "eyJ"))
+    assert causes(report("agent", *successor(agent, authenticate_http_executors="false").arguments())) == {}
+
+    agent.signal(signal.SIGHUP)
+    agent.wait_logged("needs a restart: drain the agent first")
+    agent.restart()
+    assert "--jwt_secret_key has been set or changed" in durable.wait(["db"])[0]["message"]
+
+
+def test_an_executor_that_has_died_is_not_checked_and_is_no_problem(start, tmp_path):
+    (tmp_path / "key").write_text("key")
+    (tmp_path / "users").write_text(USERS)
+    agent, durable = start(authenticate_http_executors="true", jwt_secret_key=tmp_path / "key", http_credentials=tmp_path / "users",
+                           http_command_executor="true")
+    durable.start("orphan", f"echo $PPID >{tmp_path}/pid; {SLEEP}")
+    executor = int(eventually(lambda: (tmp_path / "pid").read_text()))
+    agent.kill()
+
+    # Its task stays, and has the executor's variables except for the token.
+    os.kill(executor, signal.SIGKILL)
+    (forked,) = agent.work_dir.glob("meta/slaves/latest/frameworks/*/executors/orphan/runs/latest/pids/forked.pid")
+    eventually(lambda: not os.path.exists(f"/proc/{forked.read_text()}/exe"))
+
+    found = report("agent", *agent.arguments())
+    assert causes(found) == {} and "executor 'orphan'" in str(found["not_checked"])
+    assert all(f"not checked: {text}" in found["warnings"] for text in found["not_checked"])
 
 
 def test_executors_are_named_if_the_agent_hides_its_tasks(start, tmp_path):
     (tmp_path / "users").write_text(USERS)
     agent, _ = start(authenticate_http_readonly="true", http_credentials=tmp_path / "users", recovery_timeout="30secs")
     Batch(agent.master, "fragile", checkpoint=False).start("web", SLEEP)
-    assert causes(report(agent.process.pid)) == {"executor db": "short_recovery_timeout", "executor web": "no_checkpoint"}
+    assert causes(report(agent.process.pid)) == {"db": "short_recovery_timeout", "executor web": "no_checkpoint"}
 
 
 @privileges.needs(privileges.MOUNTS)
@@ -89,14 +155,14 @@ def test_tasks_end_with_an_agent_that_is_pid_1_of_their_namespace(start):
 
 @long
 def test_a_task_group_is_named_if_its_executor_would_need_a_token_and_ends_then(start, daemons, tmp_path):
-    agent, durable = start(executor_reregistration_timeout="15secs")
+    (tmp_path / "users").write_text(USERS)
+    agent, durable = start(executor_reregistration_timeout="15secs", authenticate_http_readonly="true", http_credentials=tmp_path / "users")
     executor = {"type": "DEFAULT", "executor_id": {"value": "pod"}, "framework_id": {"value": durable.scheduler.framework_id},
                 "resources": messages.resources(0.1, 64, 32, role="dev")}
     durable.accept(lambda offer: [{"type": "LAUNCH_GROUP",
                                    "launch_group": {"executor": executor, "task_group": {"tasks": [command_task("in", offer, SLEEP)]}}}])
     durable.wait(["in"], ["TASK_RUNNING"])
     (tmp_path / "key").write_text("key")
-    (tmp_path / "users").write_text(USERS)
     secured = successor(agent, authenticate_http_executors="true", jwt_secret_key=tmp_path / "key", http_credentials=tmp_path / "users")
     found = report("agent", *secured.arguments(), status=1)
     assert causes(found) == {"in": "executor_authentication"} and len(found["problems"]) == 1

@@ -19,6 +19,7 @@ from harness.waiting import eventually
 pytestmark = [
     pytest.mark.ours_only("the manual is ours"),
     pytest.mark.needs("mesos", "mesos-execute", "mesos-master", "mesos-agent", *Cluster.HELPERS),
+    pytest.mark.needs("mesos-preflight"),
     pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not())),
 ]
 PROGRAMS = BIN_DIR.resolve()
@@ -44,6 +45,7 @@ set -a
 . /etc/default/mesos-{daemon}
 exec {programs}/mesos-{daemon} --work_dir=/var/lib/mesos {flags}
 END
+sed 's|/mesos-{daemon} --|/mesos-preflight {daemon} --|' /srv/start | install /dev/stdin /usr/local/bin/mesos-preflight
 echo ExecStart=sh /srv/start >/lib/systemd/system/mesos-{daemon}.service
 systemctl start mesos-{daemon}
 """

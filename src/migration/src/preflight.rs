@@ -12,6 +12,7 @@
 
 mod access_files;
 mod agent;
+mod checkpoints;
 mod executors;
 mod extensions;
 mod flags;
@@ -28,7 +29,7 @@ mod tls;
 pub(crate) mod upgrade;
 mod volumes;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
@@ -50,10 +51,12 @@ For an agent, it names the tasks that the restart would end. Tasks of frameworks
 
 With TLS, it tries handshakes as a server and with the daemon's peers, including executors.
 
+A check that could not be made is a warning that starts with 'not checked'. It does not change the exit status.
+
 With -o json or --output=json, it prints one JSON object.
 
 With --rollback-to, such as --rollback-to=1.7, it also reports what keeps that release of Apache Mesos (1.4 to 1.11)
-or of Mesos in Rust (0.1 to 0.7) from taking over from this release.
+or of Mesos in Rust (0.1 or later) from taking over from this release.
 The rules are those of its last patch release.
 
 Exit status: 0 if it would start, 1 if there are problems, 2 if the check could not be run.
@@ -61,8 +64,8 @@ Exit status: 0 if it would start, 1 if there are problems, 2 if the check could 
 
 const ROLLBACK_TO: &str = "--rollback-to=";
 
-/// The minor number of the last release of Mesos in Rust for which `--rollback-to` has rules.
-const LAST_OWN_TARGET: u32 = 7;
+/// Starts the warning about a check that was not made.
+const NOT_CHECKED: &str = "not checked: ";
 
 /// What was found, in order.
 #[derive(Debug, Default)]
@@ -73,6 +76,8 @@ struct Report {
     /// With `-o json`, the lines so far with their kinds. Otherwise they are printed at once.
     json: Option<RefCell<Vec<(String, String)>>>,
     ending_tasks: Vec<tasks::Ending>,
+    /// How many checks were not made.
+    skipped: Cell<usize>,
 }
 
 impl Report {
@@ -82,6 +87,12 @@ impl Report {
 
     fn warn(&self, text: impl std::fmt::Display) {
         self.line("warning ", &text.to_string());
+    }
+
+    /// `what` names the check, and says why it was not made.
+    fn not_checked(&self, what: impl std::fmt::Display) {
+        self.skipped.set(self.skipped.get() + 1);
+        self.warn(format!("{NOT_CHECKED}{what}"));
     }
 
     /// Each is told once, however many find it.
@@ -113,12 +124,19 @@ impl Report {
             let found = lines.iter().filter(|(kind, _)| kind == wanted);
             found.map(|(_, text)| text).collect()
         };
+        let warnings = texts("warning");
+        let not_checked: Vec<&str> = warnings
+            .iter()
+            .filter_map(|text| text.strip_prefix(NOT_CHECKED))
+            .collect();
+
         Some(serde_json::json!({
             "daemon": daemon,
             "rollback_to": rollback_to.map(|release| release.to_string()),
             "ok": self.problems.is_empty(),
             "problems": texts("PROBLEM"),
-            "warnings": texts("warning"),
+            "warnings": warnings,
+            "not_checked": not_checked,
             "passed": texts("ok"),
             "ending_tasks": self.ending_tasks,
         }))
@@ -136,9 +154,10 @@ pub fn main() -> ExitCode {
     let mut arguments: Vec<String> = std::env::args_os().map(text).collect();
     let Ok(rollback_to) = take_rollback_target(&mut arguments) else {
         logging::errln!(
-            "{ROLLBACK_TO} needs a release from {} to {}, or from 0.1 to 0.{LAST_OWN_TARGET}\n",
+            "{ROLLBACK_TO} needs a release from {} to {}, or from 0.1 to 0.{}\n",
             Release::OLDEST,
-            Release::CURRENT
+            Release::CURRENT,
+            own_minor()
         );
         return usage();
     };
@@ -209,6 +228,11 @@ fn conclude(report: &Report, rollback_to: Option<Release>) -> ExitCode {
                     target.name()
                 ));
             }
+            if let count @ 1.. = report.skipped.get() {
+                say(&format!(
+                    "{count} check(s) were not made: see the warnings."
+                ));
+            }
             ExitCode::SUCCESS
         }
         count if rollback_to.is_some() => {
@@ -226,6 +250,11 @@ fn conclude(report: &Report, rollback_to: Option<Release>) -> ExitCode {
     }
 }
 
+/// The minor number of this release, which is the target of a rollback between its patch releases.
+fn own_minor() -> u32 {
+    stout::Version::parse(logging::version::RELEASE).map_or(0, |release| release.minor)
+}
+
 /// Removes `--rollback-to=RELEASE` from the arguments. The error is a release that is not supported.
 fn take_rollback_target(arguments: &mut Vec<String>) -> Result<Option<Release>, ()> {
     let Some(at) = arguments
@@ -238,9 +267,7 @@ fn take_rollback_target(arguments: &mut Vec<String>) -> Result<Option<Release>, 
     let version = stout::Version::parse(&argument[ROLLBACK_TO.len()..]).map_err(drop)?;
     let apache = Release::Apache(version.minor);
     match version.major {
-        0 if (1..=LAST_OWN_TARGET).contains(&version.minor) => {
-            Ok(Some(Release::Own(version.minor)))
-        }
+        0 if (1..=own_minor()).contains(&version.minor) => Ok(Some(Release::Own(version.minor))),
         1 if (Release::OLDEST..=Release::CURRENT).contains(&apache) => Ok(Some(apache)),
         _ => Err(()),
     }

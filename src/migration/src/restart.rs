@@ -24,6 +24,8 @@ pub struct Facts {
     pub missing_containerizer: Option<&'static str>,
     /// Its executor uses the HTTP API and has no token, and the new agent requires one.
     pub lacks_token: bool,
+    /// Its executor uses the HTTP API, and the new agent's key has not signed its token.
+    pub has_token_of_other_key: bool,
     /// Its executor is in a PID namespace that ends with the agent.
     pub is_in_agents_container: bool,
     /// The systemd unit that kills its executor together with the agent.
@@ -38,6 +40,7 @@ pub enum Cause {
     OtherWorkDir,
     MissingContainerizer(&'static str),
     NoToken,
+    OtherKey,
     AgentsContainer,
     Unit(String),
     ShortRecoveryTimeout(Duration),
@@ -56,6 +59,7 @@ pub fn cause(facts: &Facts) -> Option<Cause> {
         facts.is_outside_work_dir.then_some(Cause::OtherWorkDir),
         facts.missing_containerizer.map(Cause::MissingContainerizer),
         facts.lacks_token.then_some(Cause::NoToken),
+        facts.has_token_of_other_key.then_some(Cause::OtherKey),
         facts
             .is_in_agents_container
             .then_some(Cause::AgentsContainer),
@@ -80,6 +84,7 @@ impl Cause {
             Self::OtherWorkDir => "other_work_dir",
             Self::MissingContainerizer(_) => "missing_containerizer",
             Self::NoToken => "executor_authentication",
+            Self::OtherKey => "executor_key",
             Self::AgentsContainer => "agent_in_container",
             Self::Unit(_) => "systemd_kill_mode",
             Self::ShortRecoveryTimeout(_) => "short_recovery_timeout",
@@ -107,6 +112,9 @@ impl Cause {
             Self::NoToken => {
                 "the executor has no token for --authenticate_http_executors. Drain the agent before you set that flag".to_owned()
             }
+            Self::OtherKey => "another --jwt_secret_key has signed the executor's token. \
+                Restore that key, or drain the agent first"
+                .to_owned(),
             Self::AgentsContainer => "the executor runs in the agent's container, and ends with it. Drain the agent".to_owned(),
             Self::Unit(unit) => format!("systemd kills the executor when {unit} stops. Set KillMode=process in that unit"),
             Self::ShortRecoveryTimeout(timeout) => {

@@ -7,12 +7,15 @@ use agent::plan::{self, CorePlan};
 use agent::{launcher_dir, recovery};
 use agent_core::recovered::RecoveredState;
 use agent_core::{Agent, Effect, Event, Time};
+use daemon::forks::Daemon;
 use libprocess::Address;
 use stout::Release;
 
+use super::executors::Executors;
 use super::{
     Report, extensions, flags, forks, mounts, peers, rollback, tasks, tls, upgrade, volumes,
 };
+use crate::migrate::build::{self, Build};
 
 /// Checks the flags `argv`, and what they point at.
 pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut Report) {
@@ -36,6 +39,8 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
             .iter()
             .for_each(|error| report.problem(error));
         mounts::check(&plan.containers, rollback_to, report);
+    } else {
+        report.not_checked("outside programs, mounts and volumes, because the flags have errors");
     }
     machine
         .kernel
@@ -56,23 +61,37 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     }
     let place = match upgrade::Place::of(flags.address.listen()).await {
         Ok(place) => place,
-        Err(text) => return report.problem(text),
+        Err(text) => {
+            report.problem(text);
+            return report.not_checked("tasks, peers and checkpoints, which need that address");
+        }
     };
     let address = place.advertised;
     let tls = tls::Check::new(&place, rollback_to, report);
     let running = upgrade::check_predecessor(&place, upgrade::OF_AGENT, report).await;
-    if let Some((answered, version)) = &running {
-        report.warn(format!(
-            "version {version} serves {address}: replace that agent with one quick restart. \
-             A job under Apache's command executor fails if it ends while no agent runs"
-        ));
-        let daemon = daemon::forks::Daemon::Agent;
+    if let Some((answered, _)) = &running {
+        let daemon = Daemon::Agent;
         let docker_cni = flags.network.docker_cni;
         forks::check_predecessor(answered, daemon, flags::given(&argv), docker_cni, report).await;
     }
     forks::check_rollback(&flags, report);
-    let running = running.as_ref().map(|(address, _)| address.as_str());
-    tasks::check(&flags, running, report).await;
+
+    let work_dir = &flags.directories.work_dir;
+    let has_state = Path::new(work_dir).join("meta").exists();
+    let found = has_state.then(|| recovery::inspect(work_dir, &flags.directories.runtime_dir));
+    let predecessor = tasks::Predecessor {
+        answered: running.as_ref().map(|(address, _)| address.as_str()),
+        local: &place.local,
+        checkpoints: found.iter().flatten().find_map(|all| all.slave.as_ref()),
+    };
+    let executors = tasks::check(&flags, predecessor, report).await;
+    if let Some((answered, version)) = &running {
+        let risk = risk_of_downtime(answered, &executors).await;
+        report.warn(format!(
+            "version {version} serves {address}: replace that agent with one quick restart{risk}"
+        ));
+    }
+
     match flags.registration.master_address() {
         Ok(place) => {
             if let Err(error) = peers::check_place(place).await {
@@ -80,7 +99,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
             }
             let leader = peers::leader(place)
                 .await
-                .map_err(|text| report.warn(text))
+                .map_err(|text| report.not_checked(format!("the leader's version: {text}")))
                 .ok();
             leader
                 .iter()
@@ -94,13 +113,12 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         }
         Err(error) => report.problem(error),
     }
-    let work_dir = &flags.directories.work_dir;
-    if !Path::new(work_dir).join("meta").exists() {
+    let Some(found) = found else {
         return report.fine(format!(
             "{work_dir} holds no agent state: this agent will register with a new ID"
         ));
-    }
-    match recovery::inspect(work_dir, &flags.directories.runtime_dir) {
+    };
+    match found {
         Ok(found) => {
             if let Some((tls, agent)) = tls.as_ref().zip(found.slave.as_ref()) {
                 tls.running_executors(agent, &flags, report).await;
@@ -118,6 +136,20 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         Err(text) => report.problem(format!(
             "the agent's checkpoints in {work_dir} cannot be read: {text}"
         )),
+    }
+}
+
+/// A further sentence, if Apache's command executors run or the agent at `address` may start them.
+async fn risk_of_downtime(address: &str, executors: &Executors) -> &'static str {
+    let build = build::identify(&peers::server(Daemon::Agent, address), None).await;
+    let has_apaches = executors
+        .values()
+        .any(|executor| executor.is_apaches_command_executor);
+
+    if has_apaches || !matches!(build, Build::Ours { .. }) {
+        ". A job under Apache's command executor fails if it ends while no agent runs"
+    } else {
+        ""
     }
 }
 
@@ -161,7 +193,9 @@ fn check_recovery(
         );
     }
     // Without it, the errors that have been reported keep the agent from getting this far.
-    let Some(core) = core else { return };
+    let Some(core) = core else {
+        return report.not_checked("the recovery of that state, because the flags have errors");
+    };
     let config = match core.config(flags, address) {
         Ok(config) => config,
         Err(error) => return report.problem(error),

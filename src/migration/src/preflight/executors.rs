@@ -15,10 +15,14 @@ const AGENTS: [&str; 4] = [
 const CONTAINER_INITS: [&str; 4] = ["catatonit", "docker-init", "dumb-init", "tini"];
 /// Bounds a walk through parents, which may change meanwhile.
 const MOST_ANCESTORS: usize = 64;
+const RELAY: &str = "mesos-tls-relay";
+const TOKEN: &str = "MESOS_EXECUTOR_AUTHENTICATION_TOKEN";
 const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A framework ID and an executor ID.
 pub type Key = (String, String);
+
+pub type Executors = BTreeMap<Key, Executor>;
 
 /// A running executor.
 pub struct Executor {
@@ -30,6 +34,11 @@ pub struct Executor {
     pub killing_unit: Option<String>,
     /// It starts a TLS relay for each connection, as executors did until release 0.6.0.
     pub starts_relays: bool,
+    /// It has our TLS relay, which rereads the certificate, key and CAs.
+    pub has_relay: bool,
+    pub is_apaches_command_executor: bool,
+    /// The tokens of all its processes, since a wrapper or a task may have none. Never print them.
+    pub tokens: Vec<String>,
 }
 
 struct Process {
@@ -42,14 +51,15 @@ struct Process {
 type Processes = BTreeMap<u32, Process>;
 
 /// The executors of the agent with this ID. Only root can read the environment of other users' processes.
-pub fn find(agent_id: &str) -> BTreeMap<Key, Executor> {
+pub fn find(agent_id: &str) -> Executors {
     let processes = processes();
     let members: BTreeMap<_, _> = processes
         .keys()
         .filter_map(|pid| Some((*pid, membership(*pid, agent_id)?)))
         .collect();
     let relay_parents = parents_of_single_relays(&processes);
-    let (mut executors, mut verdicts) = (BTreeMap::new(), BTreeMap::new());
+    let relay_owners = ancestors_of_relays(&processes);
+    let (mut executors, mut verdicts) = (Executors::new(), BTreeMap::new());
     for (pid, (key, variables)) in &members {
         // Tasks inherit their executor's variables.
         let is_child = members
@@ -70,15 +80,58 @@ pub fn find(agent_id: &str) -> BTreeMap<Key, Executor> {
             is_in_agents_container: is_in_agents_container(*pid, &processes),
             killing_unit: service(&read(*pid, "cgroup")).filter(kills),
             starts_relays: relay_parents.contains(pid),
+            has_relay: relay_owners.contains(pid),
+            is_apaches_command_executor: false,
+            tokens: Vec::new(),
         };
         executors.insert(key.clone(), executor);
+    }
+
+    for (pid, (key, variables)) in &members {
+        if let Some(executor) = executors.get_mut(key) {
+            executor.tokens.extend(variables.get(TOKEN).cloned());
+            executor.is_apaches_command_executor |= is_apaches(*pid, &processes[pid]);
+        }
     }
     executors
 }
 
+/// The PIDs of the agents on this machine.
+pub fn agents() -> Vec<u32> {
+    let agents = processes().into_iter().filter(|(_, one)| is_agent(one));
+    agents.map(|(pid, _)| pid).collect()
+}
+
+/// The path under which this process finds what that one finds at `path`.
+pub fn as_seen_by(pid: u32, path: &str) -> String {
+    if path.starts_with('/') {
+        format!("/proc/{pid}/root{path}")
+    } else {
+        format!("/proc/{pid}/cwd/{path}")
+    }
+}
+
+/// Our command executor loads no library of Mesos. The kernel cuts names at 15 characters.
+fn is_apaches(pid: u32, process: &Process) -> bool {
+    ["mesos-executor", "lt-mesos-execut"].contains(&process.name.as_str())
+        && read(pid, "maps").contains("/libmesos")
+}
+
+fn ancestors_of_relays(processes: &Processes) -> BTreeSet<u32> {
+    let relays = processes.iter().filter(|(_, one)| one.name == RELAY);
+    relays
+        .flat_map(|(pid, _)| ancestors(*pid, processes))
+        .collect()
+}
+
+/// Starts with `pid` itself.
+fn ancestors(pid: u32, processes: &Processes) -> impl Iterator<Item = u32> {
+    std::iter::successors(Some(pid), |pid| Some(processes.get(pid)?.parent)).take(MOST_ANCESTORS)
+}
+
 fn parents_of_single_relays(processes: &Processes) -> BTreeSet<u32> {
     let relays = processes.iter().filter(|(pid, process)| {
-        process.name == "mesos-tls-relay" && read(**pid, "cmdline").contains("\0connect\0")
+        process.name == RELAY && read(**pid, "cmdline").contains("\0connect\0")
     });
     relays.map(|(_, relay)| relay.parent).collect()
 }
@@ -145,8 +198,7 @@ fn runs_agent(pid: u32, processes: &Processes) -> bool {
 
 /// The kernel kills all processes of a PID namespace when its PID 1 exits.
 fn is_in_agents_container(pid: u32, processes: &Processes) -> bool {
-    let ancestors = std::iter::successors(Some(pid), |pid| Some(processes.get(pid)?.parent));
-    ancestors.take(MOST_ANCESTORS).any(|pid| {
+    ancestors(pid, processes).any(|pid| {
         processes
             .get(&pid)
             .filter(|process| process.is_init)

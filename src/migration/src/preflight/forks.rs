@@ -7,6 +7,7 @@ use agent::flags::AgentFlags;
 use daemon::forks::{self, Daemon};
 
 use super::{Report, peers};
+use crate::migrate::build::{self, Build};
 
 /// Warns of the features that the daemon at `address` has as a fork. If its `/flags` need authentication, only `given` tells.
 /// `docker_cni` is the flag of the new agent.
@@ -19,7 +20,15 @@ pub async fn check_predecessor(
 ) {
     let server = peers::server(daemon, address);
     let version = peers::ask(server.version()).await.unwrap_or_default();
-    let mut flags = peers::ask(server.daemon_flags()).await.unwrap_or(given);
+    let shown = peers::ask(server.daemon_flags()).await;
+    if shown.is_none() && !matches!(build::identify(&server, None).await, Build::Ours { .. }) {
+        report.not_checked(format!(
+            "the flags of {address}, which it does not show. Only the new flags were searched for \
+             the features of a fork"
+        ));
+    }
+
+    let mut flags = shown.unwrap_or(given);
     // This build has the flag too. Its tag is that of Apache Mesos, and clusterd's is not.
     if version.git_tag.as_deref() == Some(stout::MESOS_VERSION) {
         flags.remove("cleanup_log_files");

@@ -10,12 +10,29 @@ use super::Report;
 
 /// Names them, by the file that they use.
 pub fn check(report: &Report) {
+    if !nix::unistd::geteuid().is_root() && is_installed() {
+        report.not_checked(
+            "which programs of other users need the library of Apache Mesos: run this check as root",
+        );
+    }
+
     for (library, programs) in users() {
         report.warn(format!(
             "{library} of Apache Mesos is in use by {}: do not delete it. The package keeps it",
             programs.join(", ")
         ));
     }
+}
+
+/// Our package makes only links with these names.
+fn is_installed() -> bool {
+    let directories = ["/usr/lib", "/usr/lib64", "/usr/local/lib"];
+    let mut entries = directories
+        .iter()
+        .flat_map(fs::read_dir)
+        .flatten()
+        .flatten();
+    entries.any(|entry| !entry.path().is_symlink() && is_theirs(&entry.path().to_string_lossy()))
 }
 
 fn users() -> BTreeMap<String, Vec<String>> {

@@ -25,6 +25,9 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         .await
         .map_err(|text| report.problem(text))
         .ok();
+    if place.is_none() {
+        report.not_checked("the running master and TLS, which need that address");
+    }
     let mut address = place.as_ref().map_or_else(
         || format!("127.0.0.1:{}", flags.address.port),
         |place| place.local.clone(),
@@ -61,7 +64,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
                 report.fine(format!("the leading master is {found}"));
                 leader = found.address;
             }
-            Err(text) => report.warn(text),
+            Err(text) => report.not_checked(format!("the leader's version: {text}")),
         }
     }
     if let Some(target) = rollback_to {
@@ -83,8 +86,8 @@ async fn find_peers(
 ) -> Vec<(&'static str, String)> {
     let members = peers::members(leader).await;
     if members.is_none() && peers::listens(leader).await {
-        report.warn(format!(
-            "not checked: TLS with agents and schedulers, which {leader} does not list. \
+        report.not_checked(format!(
+            "TLS with agents and schedulers, which {leader} does not list. \
              Run mesos-preflight on every agent before you restart this master"
         ));
     }

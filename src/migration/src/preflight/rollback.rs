@@ -110,7 +110,7 @@ pub async fn check_agents(leader: &str, target: Release, report: &mut Report) {
         return;
     }
     let Some(agents) = peers::agents(leader).await else {
-        return report.warn(format!(
+        return report.not_checked(format!(
             "rollback: {leader} does not list its agents. Make sure that all are rolled back first"
         ));
     };

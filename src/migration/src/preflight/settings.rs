@@ -45,6 +45,7 @@ pub struct Settings {
 enum Finding {
     Fine(String),
     Warning(String),
+    NotChecked(String),
     Problem(String),
     /// A setting that only our wrapper tolerates.
     Extension(String),
@@ -164,6 +165,11 @@ impl Settings {
         Ok(next)
     }
 
+    /// The value of a flag, from the command line or its variable.
+    pub fn flag(&self, name: &str) -> Option<String> {
+        self.by_name().remove(&format!("--{name}"))
+    }
+
     /// The values by flag or variable, in a form that can be compared.
     fn by_name(&self) -> BTreeMap<String, String> {
         let variables = self.environment.iter().filter(|(name, _)| has_prefix(name));
@@ -250,6 +256,7 @@ pub fn tell(target: Option<Release>, report: &mut Report) {
         match finding {
             Finding::Fine(text) => report.fine(text),
             Finding::Warning(text) => report.warn(text),
+            Finding::NotChecked(text) => report.not_checked(text),
             Finding::Problem(text) => report.problem(text),
             Finding::Extension(text) => extensions::tell("settings", &text.into(), target, report),
         }

@@ -1,20 +1,25 @@
 //! Names the tasks that a restart of the agent would end. The rule is in [`crate::restart`].
 //!
-//! Tasks without `checkpoint` leave nothing on disk, so the running agent is asked. Executors that it does not show, because
-//! of authentication or ACLs, are found among the processes.
+//! The running agent lists its tasks. What authentication or ACLs hide is taken from the
+//! checkpoints. Tasks without `checkpoint` leave nothing on disk, so then only their executors are
+//! found, among the processes.
 
+mod agent_id;
 mod pid_namespace;
+mod tokens;
 
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agent::flags::AgentFlags;
+use agent_core::recovered::RecoveredSlave;
 use cli::mesos::output::escaped;
-use client::model::{AgentReport, Executor, Task, TaskState};
+use client::model::{AgentReport, TaskState};
 use daemon::forks::Daemon;
 use serde::Serialize;
 
-use super::executors::{self, Key};
+use self::tokens::Refusal;
+use super::checkpoints::{self, Run};
+use super::executors::{self, Executors, Key};
 use super::{Report, peers};
 use crate::restart::{self, Cause, Facts};
 
@@ -36,10 +41,6 @@ struct Candidate {
     facts: Facts,
 }
 
-fn is_set(state: &AgentReport, flag: &str) -> Option<bool> {
-    state.flags.get(flag).map(|value| value == "true")
-}
-
 fn may_hide_tasks(state: &AgentReport) -> bool {
     state.flags.contains_key("acls")
         || state
@@ -48,119 +49,134 @@ fn may_hide_tasks(state: &AgentReport) -> bool {
             .is_none_or(|name| name != "local")
 }
 
-fn candidates(state: &AgentReport, flags: &AgentFlags) -> Vec<Candidate> {
+/// The agent that is to be replaced.
+pub struct Predecessor<'a> {
+    /// Where it has answered, if it has.
+    pub answered: Option<&'a str>,
+    /// Where it listens on this machine, if it runs.
+    pub local: &'a str,
+    /// What the new agent's `--work_dir` holds.
+    pub checkpoints: Option<&'a RecoveredSlave>,
+}
+
+/// `flags` are those of the new agent. Returns the running executors.
+pub async fn check(flags: &AgentFlags, agent: Predecessor<'_>, report: &mut Report) -> Executors {
+    pid_namespace::check(flags, report).await;
+
+    let state = match agent.answered {
+        Some(address) => peers::ask(peers::server(Daemon::Agent, address).agent_report()).await,
+        None => None,
+    };
+    let (agent_id, is_outside_work_dir) = identify(flags, &agent, state.as_ref(), report);
+    let processes = agent_id.map(|id| executors::find(&id)).unwrap_or_default();
+    let own_checkpoints = agent.checkpoints.filter(|_| !is_outside_work_dir);
+    let runs = own_checkpoints.map(checkpoints::runs).unwrap_or_default();
+
+    let mut candidates = state.as_ref().map(listed).unwrap_or_default();
+    if state.as_ref().is_none_or(may_hide_tasks) {
+        add_checkpointed(&mut candidates, &runs, &processes);
+        add_unlisted(&mut candidates, &runs, &processes);
+
+        if agent.answered.is_some() && !nix::unistd::geteuid().is_root() {
+            report.not_checked(
+                "whether a restart ends tasks of other users. The agent may hide them: run this \
+                 check as root",
+            );
+        }
+    }
+
+    for Candidate { facts, .. } in &mut candidates {
+        facts.is_outside_work_dir = is_outside_work_dir;
+        facts.cleans_up = flags.executors.recover == "cleanup";
+    }
+    add_executor_facts(&mut candidates, flags, &runs, &processes, report);
+    tell_of_unseen(&runs, &processes, report);
+    tell(candidates, report);
+    processes
+}
+
+/// The ID under which the executors run, and whether the new `--work_dir` lacks that agent.
+fn identify(
+    flags: &AgentFlags,
+    agent: &Predecessor<'_>,
+    state: Option<&AgentReport>,
+    report: &Report,
+) -> (Option<String>, bool) {
+    let running = state
+        .map(|state| state.id.clone())
+        .or_else(|| agent_id::of_listener(agent.local));
+    let checkpointed = agent_id::in_work_dir(&flags.directories.work_dir);
+
+    if running.is_none() && agent.answered.is_some() {
+        report.not_checked(
+            "whether --work_dir holds the running agent's checkpoints, because neither that agent \
+             nor its process shows an ID",
+        );
+    }
+
+    let is_outside = running.is_some() && checkpointed.as_ref().is_ok_and(|id| *id != running);
+    (running.or(checkpointed.ok().flatten()), is_outside)
+}
+
+fn listed(state: &AgentReport) -> Vec<Candidate> {
+    let timeout = state.flags.get("recovery_timeout");
+    let recovery_timeout = timeout.and_then(|text| restart::parse_timeout(text));
+
     let mut candidates = Vec::new();
     for framework in &state.frameworks {
         for executor in &framework.executors {
-            candidates.extend(
-                executor
-                    .tasks
-                    .iter()
-                    .chain(&executor.queued_tasks)
-                    .map(|task| Candidate {
-                        key: (framework.id.clone(), executor.id.clone()),
-                        task_id: Some(task.id.clone()),
-                        framework_name: Some(framework.name.clone()),
-                        facts: Facts {
-                            lacks_checkpoint: !framework.checkpoint,
-                            ..facts(state, executor, task, flags)
-                        },
-                    }),
-            );
+            let tasks = executor.tasks.iter().chain(&executor.queued_tasks);
+            candidates.extend(tasks.map(|task| Candidate {
+                key: (framework.id.clone(), executor.id.clone()),
+                task_id: Some(task.id.clone()),
+                framework_name: Some(framework.name.clone()),
+                facts: Facts {
+                    lacks_checkpoint: !framework.checkpoint,
+                    is_staging: task.state == TaskState::Staging,
+                    recovery_timeout,
+                    ..Facts::default()
+                },
+            }));
         }
     }
     candidates
 }
 
-fn facts(state: &AgentReport, executor: &Executor, task: &Task, flags: &AgentFlags) -> Facts {
-    let is_pod = executor.r#type.as_deref() == Some("DEFAULT");
-    // The containerizer and the API of a custom executor are not shown.
-    let containerizer = match task.executor_id.is_empty() {
-        true if task.container_type().as_deref() == Some("DOCKER") => Some("docker"),
-        is_command => (is_command || is_pod).then_some("mesos"),
-    };
-    let is_enabled = |name: &&str| {
-        flags
-            .containerizer
-            .containerizers
-            .split(',')
-            .any(|enabled| enabled == *name)
-    };
-    let uses_http = is_pod
-        || containerizer == Some("mesos") && is_set(state, "http_command_executor") == Some(true);
-    let starts_authenticating = flags.security.authenticate_http_executors
-        && is_set(state, "authenticate_http_executors") == Some(false)
-        && !["jwt_secret_key", "executor_secret_key"]
-            .iter()
-            .any(|key| state.flags.contains_key(*key));
-    Facts {
-        is_staging: task.state == TaskState::Staging,
-        recovery_timeout: state
-            .flags
-            .get("recovery_timeout")
-            .and_then(|text| restart::parse_timeout(text)),
-        missing_containerizer: containerizer.filter(|name| !is_enabled(name)),
-        lacks_token: uses_http && starts_authenticating,
-        ..Facts::default()
-    }
-}
+fn add_checkpointed(candidates: &mut Vec<Candidate>, runs: &[Run<'_>], processes: &Executors) {
+    let known: BTreeSet<(Key, Option<String>)> = candidates
+        .iter()
+        .map(|candidate| (candidate.key.clone(), candidate.task_id.clone()))
+        .collect();
 
-/// The ID of the agent that `work_dir` holds. The error is a directory that cannot be read.
-fn checkpointed_id(work_dir: &str) -> std::io::Result<Option<String>> {
-    match std::fs::read_link(Path::new(work_dir).join("meta/slaves/latest")) {
-        Ok(path) => Ok(path
-            .file_name()
-            .map(|name| name.to_string_lossy().into_owned())),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error),
-    }
-}
+    // A restart cannot end the tasks of an executor that has already died.
+    for run in runs.iter().filter(|run| processes.contains_key(&run.key)) {
+        for task in run.tasks() {
+            let task_id = Some(task.id.to_string());
+            if known.contains(&(run.key.clone(), task_id.clone())) {
+                continue;
+            }
 
-/// `flags` are those of the new agent. `running` is the address of the agent that it replaces, if that answers.
-pub async fn check(flags: &AgentFlags, running: Option<&str>, report: &mut Report) {
-    pid_namespace::check(flags, report).await;
-
-    let state = match running {
-        Some(address) => peers::ask(peers::server(Daemon::Agent, address).agent_report()).await,
-        None => None,
-    };
-    let checkpointed = checkpointed_id(&flags.directories.work_dir);
-    let running_id = state.as_ref().map(|state| state.id.clone());
-    let is_outside_work_dir =
-        running_id.is_some() && checkpointed.as_ref().is_ok_and(|id| *id != running_id);
-    let agent_id = running_id.or(checkpointed.ok().flatten());
-    let processes = agent_id.map(|id| executors::find(&id)).unwrap_or_default();
-    let mut candidates = state
-        .as_ref()
-        .map(|state| candidates(state, flags))
-        .unwrap_or_default();
-    let is_complete = state.as_ref().is_some_and(|state| !may_hide_tasks(state));
-    if !is_complete {
-        add_unlisted(&mut candidates, &processes);
-    }
-    for Candidate { key, facts, .. } in &mut candidates {
-        facts.is_outside_work_dir = is_outside_work_dir;
-        facts.cleans_up = flags.executors.recover == "cleanup";
-        if let Some(process) = processes.get(key) {
-            facts.recovery_timeout = process
-                .recovery_timeout
-                .as_deref()
-                .and_then(restart::parse_timeout);
-            facts.is_in_agents_container = process.is_in_agents_container;
-            facts.killing_unit.clone_from(&process.killing_unit);
+            candidates.push(Candidate {
+                key: run.key.clone(),
+                task_id,
+                framework_name: run.framework_name(),
+                facts: Facts {
+                    is_staging: checkpoints::is_staging(task),
+                    ..Facts::default()
+                },
+            });
         }
     }
-    if running.is_some() && !is_complete && !nix::unistd::geteuid().is_root() {
-        report.warn("not checked: whether a restart ends tasks of other users. The agent may hide them: run this check as root");
-    }
-    tell(candidates, report);
 }
 
-fn add_unlisted(candidates: &mut Vec<Candidate>, processes: &BTreeMap<Key, executors::Executor>) {
+/// Adds the executors that only their processes show.
+fn add_unlisted(candidates: &mut Vec<Candidate>, runs: &[Run<'_>], processes: &Executors) {
     let mut unlisted: BTreeMap<_, _> = processes.iter().collect();
-    for candidate in candidates.iter() {
-        unlisted.remove(&candidate.key);
+    let listed = candidates.iter().map(|candidate| &candidate.key);
+    for key in listed.chain(runs.iter().map(|run| &run.key)) {
+        unlisted.remove(key);
     }
+
     candidates.extend(unlisted.into_iter().map(|(key, process)| Candidate {
         key: key.clone(),
         task_id: None,
@@ -170,6 +186,56 @@ fn add_unlisted(candidates: &mut Vec<Candidate>, processes: &BTreeMap<Key, execu
             ..Facts::default()
         },
     }));
+}
+
+fn add_executor_facts(
+    candidates: &mut [Candidate],
+    flags: &AgentFlags,
+    runs: &[Run<'_>],
+    processes: &Executors,
+    report: &Report,
+) {
+    let refusals = tokens::check(flags, runs, processes, report);
+    let enabled: Vec<&str> = flags.containerizer.containerizers.split(',').collect();
+    let runs: BTreeMap<&Key, &Run<'_>> = runs.iter().map(|run| (&run.key, run)).collect();
+
+    for Candidate { key, facts, .. } in candidates {
+        let containerizer = runs.get(key).and_then(|run| run.containerizer());
+        facts.missing_containerizer = containerizer.filter(|name| !enabled.contains(name));
+        facts.lacks_token = refusals.get(key) == Some(&Refusal::NoToken);
+        facts.has_token_of_other_key = refusals.get(key) == Some(&Refusal::OtherKey);
+
+        if let Some(process) = processes.get(key) {
+            let timeout = process.recovery_timeout.as_deref();
+            facts.recovery_timeout = timeout.and_then(restart::parse_timeout);
+            facts.is_in_agents_container = process.is_in_agents_container;
+            facts.killing_unit.clone_from(&process.killing_unit);
+        }
+    }
+}
+
+/// Names the executors that have been started, and whose variables cannot be read.
+fn tell_of_unseen(runs: &[Run<'_>], processes: &Executors, report: &Report) {
+    let started = runs.iter().filter(|run| run.run.forked_pid.is_some());
+    let keys = started.map(|run| &run.key);
+    let unseen: Vec<&Key> = keys.filter(|key| !processes.contains_key(key)).collect();
+
+    if let Some(names) = executor_names(&unseen) {
+        report.not_checked(format!(
+            "whether {names} can reconnect. Its process has ended, or hides its variables from \
+             this user"
+        ));
+    }
+}
+
+/// The first, and the number of the others. `None` if there is none.
+fn executor_names(keys: &[&Key]) -> Option<String> {
+    let ((framework, executor), others) = keys.split_first()?;
+    let first = escaped(&format!("executor '{executor}' of {framework}"));
+    Some(match others.len() {
+        0 => first,
+        count => format!("{first} (and {count} more)"),
+    })
 }
 
 /// One line for each cause and framework.

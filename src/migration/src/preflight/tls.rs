@@ -7,6 +7,7 @@
 
 mod diagnosis;
 mod executors;
+mod file_times;
 mod rollback;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,6 +75,7 @@ impl Check {
 
         if let Err(error) = Tls::new(&config) {
             report.problem(error);
+            report.not_checked("TLS handshakes, because the settings cannot be loaded");
             return None;
         }
 
@@ -103,7 +105,7 @@ impl Check {
 
         let own = diagnose(self.as_client(self.own_server())).await;
         if !self.judge_own_settings(&own, successes > 0, report).await {
-            return;
+            return report.not_checked("TLS with the running daemon, and in old versions");
         }
 
         // The running daemon would only refuse the same certificate again.
@@ -145,7 +147,7 @@ impl Check {
             report.fine(format!("a TLS handshake with {peers} succeeds"));
         }
         if let Some(peers) = summary(&silent) {
-            report.warn(format!("not checked: TLS with {peers}: no answer"));
+            report.not_checked(format!("TLS with {peers}: no answer"));
         }
         for (failure, peers) in failed.values() {
             self.tell(&summary(peers).unwrap_or_default(), failure, report);
@@ -183,7 +185,7 @@ impl Check {
                 return true;
             }
             Outcome::Unreachable => {
-                report.warn(format!("not checked: TLS with {peer}: it took too long"));
+                report.not_checked(format!("TLS with {peer}: it took too long"));
                 return false;
             }
         };

@@ -103,14 +103,15 @@ pub(super) async fn check_predecessor(
     }
 
     if tls::settings().is_some() {
-        report.warn(format!(
-            "not checked: the changes since the running release, because {} does not tell its \
+        report.not_checked(format!(
+            "the changes since the running release, because {} does not tell its \
              version with these TLS settings",
             place.local
         ));
     } else {
-        report.warn(format!(
-            "a program listens on {}, but its version cannot be read; check the TLS settings. Assuming Mesos {}",
+        report.not_checked(format!(
+            "the running release. A program listens on {}, but its version cannot be read; check \
+             the TLS settings. Assuming Mesos {}",
             place.local,
             Release::OLDEST
         ));

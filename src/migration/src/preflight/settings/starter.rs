@@ -88,8 +88,14 @@ pub(super) fn inherited_by_wrapper(
     let is_packaged = ["/usr/sbin/mesos-", "/usr/bin/mesos-"]
         .iter()
         .any(|prefix| program.starts_with(prefix));
+    if !is_packaged {
+        return None;
+    }
     // A daemon in a container has other files.
-    if !is_packaged || identity(&format!("/proc/{pid}/root")) != identity("/") {
+    if identity(&format!("/proc/{pid}/root")) != identity("/") {
+        let text = "the settings and files in the daemon's container. Its running flags are \
+                    checked against this machine's files";
+        findings.push(Finding::NotChecked(text.to_owned()));
         return None;
     }
     let unit = Unit::of(pid, role);
@@ -98,7 +104,9 @@ pub(super) fn inherited_by_wrapper(
         .flat_map(Unit::files)
         .filter(|file| is_newer(file, pid) == Some(true))
     {
-        findings.push(Finding::Warning(format!("{file} has changed since the daemon started, and what systemd reads from it is not checked")));
+        findings.push(Finding::NotChecked(format!(
+            "what systemd would read at a restart: {file} has changed since the daemon started"
+        )));
     }
     if let Some(names) = running.environment.get(INHERITED) {
         return Some(names.split(',').map(str::to_owned).collect());
@@ -108,8 +116,9 @@ pub(super) fn inherited_by_wrapper(
             .any(|start| start.contains("path=/usr/bin/mesos-init-wrapper "))
     });
     if unit.is_none() {
-        let text = "no systemd unit starts this daemon with mesos-init-wrapper, so its running flags are checked, and not the settings under /etc";
-        findings.push(Finding::Warning(text.to_owned()));
+        let text = "the settings under /etc. No systemd unit starts this daemon with \
+                    mesos-init-wrapper, so its running flags are checked";
+        findings.push(Finding::NotChecked(text.to_owned()));
     }
     unit.map(|unit| unit.words())
 }

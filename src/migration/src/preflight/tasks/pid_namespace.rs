@@ -10,7 +10,10 @@ pub async fn check(flags: &AgentFlags, report: &Report) {
         return;
     }
     let Ok(daemon) = UnixStream::connect(&flags.docker.docker_socket).await else {
-        return;
+        return report.not_checked(
+            "whether the agent can see the processes of Docker containers, because \
+             --docker_socket does not answer",
+        );
     };
 
     // The kernel reports 0 for a process outside this PID namespace.

@@ -15,9 +15,11 @@ use libprocess::tls::trial::{Target, Trial};
 use libprocess::tls::{HostnameValidation, RefusalKind, Tls, TlsConfig};
 
 use super::diagnosis::{Outcome, diagnose};
-use super::{Check, PeerTrial, address_in, rollback};
+use super::{Check, PeerTrial, address_in, file_times, rollback};
+use crate::preflight::Report;
+use crate::preflight::checkpoints::{self, Run};
+use crate::preflight::executors::{self, as_seen_by};
 use crate::preflight::settings::Settings;
-use crate::preflight::{Report, executors};
 
 const FLAG: &str = "--executor_environment_variables";
 
@@ -35,7 +37,7 @@ impl Check {
 
         let peer = format!("new executors (their settings are in {FLAG})");
         let Some(config) = with_files_of(std::process::id(), config) else {
-            return report.warn(format!("not checked: TLS with {peer}: files are missing"));
+            return report.not_checked(format!("TLS with {peer}: files are missing"));
         };
 
         let trial = self.serving(config.clone(), self.ip);
@@ -50,10 +52,17 @@ impl Check {
             Outcome::Fails(failure) if self.is_new(failure.kind, flags).await => {
                 self.tell(&peer, &failure, report);
             }
-            Outcome::Fails(failure) if !flags.executors.http_command_executor => {
-                report.warn(failure.describe(&peer));
+            Outcome::Fails(failure) if flags.executors.http_command_executor => {
+                report.warn(format!(
+                    "{}. Tasks under the Docker executor and other v0 executors need this",
+                    failure.describe(&peer)
+                ));
             }
-            _ => {}
+            Outcome::Fails(failure) => report.warn(failure.describe(&peer)),
+            Outcome::Unreachable => {
+                report.not_checked(format!("TLS to {peer}: it took too long"));
+            }
+            Outcome::Works => {}
         }
     }
 
@@ -80,16 +89,11 @@ impl Check {
         }
 
         let mut trials = Vec::new();
-        for framework in &agent.frameworks {
-            for executor in &framework.executors {
-                let key = (framework.id.to_string(), executor.id.to_string());
-                let mut runs = executor.runs.iter().filter(|run| !run.completed);
-                let run = runs.find(|run| executor.latest.as_ref() == Some(&run.id));
-
-                if let Some((run, process)) = run.zip(processes.get(&key)) {
-                    let name = format!("the running executor '{}' of {}", key.1, key.0);
-                    trials.extend(self.reconnection(&escaped(&name), process, run, report));
-                }
+        // The check of the tasks has named the executors whose processes cannot be read.
+        for Run { key, run, .. } in checkpoints::runs(agent) {
+            if let Some(process) = processes.get(&key) {
+                let name = format!("the running executor '{}' of {}", key.1, key.0);
+                trials.extend(self.reconnection(&escaped(&name), process, run, report));
             }
         }
 
@@ -144,15 +148,33 @@ impl Check {
         }
 
         let Some((config, agent)) = config.zip(agent) else {
+            // It may have settings from elsewhere, such as `--agent_tls_settings`.
+            report.not_checked(format!(
+                "TLS from {name}: its variables do not enable TLS. If it uses plain text, a \
+                 restart ends its tasks"
+            ));
             return trials;
         };
+
+        // Apache's executors read their files once, so a handshake with newer files proves nothing.
+        let needs_files = config.verify_server_cert
+            || config.require_client_cert
+            || self.config.require_client_cert;
+        if needs_files && !executor.has_relay && file_times::may_have_changed(pid, &config) {
+            report.not_checked(format!(
+                "TLS from {name}: its TLS files have changed since it started, and Apache's \
+                 executors never reread them. Replace its tasks before its previous certificate \
+                 or CA stops working"
+            ));
+            return trials;
+        }
 
         // It has connected before, so its own OpenSSL accepts the certificates' strength.
         let config = with_files_of(pid, config.at_lowest_security_level());
         match config.filter(|config| Tls::new(config).is_ok()) {
             Some(config) => trials.push((name.to_owned(), self.serving(config, agent.ip()))),
-            None => report.warn(format!(
-                "not checked: TLS from {name}: its certificate or key cannot be loaded"
+            None => report.not_checked(format!(
+                "TLS from {name}: its certificate or key cannot be loaded"
             )),
         }
         trials
@@ -211,14 +233,6 @@ fn file_defect(pid: u32, mut config: TlsConfig) -> Option<String> {
 
     let config = with_files_of(pid, config.at_lowest_security_level())?;
     Tls::new(&config).err().map(|error| error.to_string())
-}
-
-fn as_seen_by(pid: u32, path: &str) -> String {
-    if path.starts_with('/') {
-        format!("/proc/{pid}/root{path}")
-    } else {
-        format!("/proc/{pid}/cwd/{path}")
-    }
 }
 
 /// Resolves the paths as that process does. `None` if a file is missing, or could block a read.
