@@ -5,6 +5,7 @@ import shlex
 import pytest
 
 from harness.long import long
+from suites.migration.support.switches import MACHINE_SH
 from suites.packaging.support.package_managers import REQUIREMENTS, packages, run  # noqa: F401
 
 pytestmark = [pytest.mark.ours_only("the package is ours"), *REQUIREMENTS]
@@ -87,6 +88,35 @@ add clusterd
 is_unchanged
 test -x /usr/libexec/mesos/mesos-tls-relay
 grep -q clusterd /usr/lib/systemd/system/mesos-agent.service
+"""))
+
+
+def test_the_playbook_rolls_back_to_clusterd_with_rpm(run):  # noqa: F811
+    run("rpm", with_clusterd("rpm", rf"""
+add ours
+install -D /dev/stdin stubs/systemctl <<'END'
+#!/bin/sh
+case $1 in
+  show) echo MainPID=$(cat agent.pid || echo 0) ;;
+  restart) /usr/bin/mesos-agent 1000 >/dev/null 2>&1 & echo $! >agent.pid; until [ /proc/$!/exe -ef /usr/bin/mesos-agent ]; do :; done ;;
+esac
+END
+trap "kill $! \$(cat agent.pid)" EXIT
+step() {{ PATH=$PWD/stubs:$PATH DIRECTION=rollback DAEMON=agent SERVICE=mesos-agent STABLE_SECONDS=1 PACKAGE=$PWD/$1.rpm sh machine.sh $2; }}
+cat >machine.sh <<'END'
+{MACHINE_SH.read_text()}END
+
+sed -i '1i Requires: absent' clusterd.spec
+rpmbuild --quiet -bb -D "_rpmdir $PWD" -D '_rpmfilename needy.rpm' -D '__os_install_post %{{nil}}' -D '_build_id_links none' clusterd.spec
+if step needy switch; then exit 1; fi
+step clusterd check
+is_installed mesos
+
+step clusterd switch
+step clusterd confirm
+if is_installed mesos; then exit 1; fi
+rpm --verify aventer-mesos
+is_unchanged
 """))
 
 

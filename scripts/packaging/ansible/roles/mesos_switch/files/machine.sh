@@ -65,7 +65,18 @@ case $PACKAGE in
         rpm2archive - <"$PACKAGE" | tar -xzO ./usr/bin/mesos-preflight
       fi
     }
+    # Our package obsoletes clusterd's, so the package manager refuses that one while ours is installed. Between the two
+    # steps the daemons lack their helpers, so nothing may have to be downloaded.
+    return_to_fork() {
+      if rpm --install --test "$PACKAGE" 2>&1 | grep ' is needed by '; then fail "Install these dependencies first"; fi
+      rpm --install --test --nodeps --replacefiles "$PACKAGE" || return
+      [ -n "${1:-}" ] || { rpm --erase --nodeps mesos && rpm --install "$PACKAGE"; }
+    }
     install_package() {
+      if [ "$DIRECTION" = rollback ] && [ "$name" = aventer-mesos ] && rpm -q --quiet mesos; then
+        return_to_fork "$@"
+        return
+      fi
       verb=install
       if [ "$DIRECTION" = rollback ] && rpm -q --quiet "$name"; then verb=downgrade; fi
       "$(command -v dnf || echo yum)" "$verb" -y "$PACKAGE" ${1:+--setopt=tsflags=test}
@@ -109,7 +120,7 @@ is_finished() {
 # The release to roll back to. Forks that call themselves 1.12 have the rules of 1.11.
 release() {
   case $version in
-    *+rustv0.[3-7].*) echo "${version#*+rustv}" | cut -d . -f 1,2 ;;
+    *+rustv*) echo "${version#*+rustv}" | cut -d . -f 1,2 ;;
     *+rust2*) echo 0.2 ;;
     *)
       minor=${version#*1.} minor=${minor%%[!0-9]*}

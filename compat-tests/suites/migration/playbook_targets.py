@@ -1,0 +1,45 @@
+"""The playbook takes each rollback package for its release, and `mesos-preflight` accepts that."""
+
+import re
+import subprocess
+
+import pytest
+
+from harness.cluster import REPOSITORY
+from harness.ports import free_port
+from harness.preflight import preflight
+from suites.migration.support.switches import MACHINE_SH
+
+pytestmark = [pytest.mark.ours_only("the playbook is ours"), pytest.mark.needs("mesos-preflight")]
+
+
+def release_of(version):
+    function = re.search(r"(?ms)^release\(\) \{.*?^\}", MACHINE_SH.read_text())[0]
+    script = f"version={version}\n{function}\nrelease"
+    return subprocess.check_output(["sh", "-euc", script], text=True).strip()
+
+
+@pytest.mark.parametrize(
+    ("version", "release"),
+    [
+        ("1.7.3-2.0.1", "1.7"),
+        ("1.11.0_0.9.0.el9-1", "1.11"),
+        ("1.12.0-1", "1.11"),
+        ("1:1.11.0+rust20261201", "0.2"),
+        ("1:1.11.0+rustv0.8.1+20270102", "0.8"),
+        ("1.11.0+rustv0.12.0+20280102-1", "0.12"),
+    ],
+)
+def test_a_version_names_its_release(version, release):
+    assert release_of(version) == release
+
+
+def test_every_release_up_to_this_one_is_a_target():
+    current = int((REPOSITORY / "RELEASE").read_text().split(".")[1])
+    flags = ["master", "--registry=in_memory", "--ip=127.0.0.1", f"--port={free_port()}"]
+
+    for minor in range(3, current + 1):
+        release = release_of(f"1:1.11.0+rustv0.{minor}.0+20270102")
+        assert release == f"0.{minor}"
+        preflight(f"--rollback-to={release}", *flags, status=0)
+    preflight(f"--rollback-to=0.{current + 1}", *flags, status=2)
