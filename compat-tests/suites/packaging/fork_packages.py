@@ -4,11 +4,12 @@ import shlex
 
 import pytest
 
+from harness.cluster import REPOSITORY
 from harness.long import long
-from suites.migration.support.switches import MACHINE_SH
 from suites.packaging.support.package_managers import REQUIREMENTS, packages, run  # noqa: F401
 
 pytestmark = [pytest.mark.ours_only("the package is ours"), *REQUIREMENTS]
+MACHINE_SH = REPOSITORY / "scripts/packaging/ansible/roles/mesos_switch/files/machine.sh"
 #: Builds and installs the package, configures it with variables, and starts its agent.
 CLUSTERD = r"""
 for file in bin/mesos-{master,agent,execute,resolve,local,log,init-wrapper} libexec/mesos/mesos-{usage,fetcher,containerizer,tcp-connect} \

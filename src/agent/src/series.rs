@@ -56,8 +56,8 @@ pub(crate) fn install(
     });
 }
 
-/// Adds the expiry of the certificate in `--executor_environment_variables`. Each new executor reads
-/// the files itself, so each scrape does too.
+/// Adds the expiry of the certificate in `--executor_environment_variables`. Each new executor
+/// reads the files itself, so each scrape does too.
 pub(crate) fn watch_executor_certificate(metrics: &Metrics, flags: &AgentFlags) {
     let variables = flags.executors.environment().into_iter().flatten();
     let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -73,7 +73,8 @@ pub(crate) fn watch_executor_certificate(metrics: &Metrics, flags: &AgentFlags) 
 
     metrics.collector(None, move |_, all| {
         if let Some(expiry) = tls.certificate_expiry() {
-            let help = "Earliest expiry in the TLS certificate chain in use, in seconds since 1970.";
+            let help =
+                "Earliest expiry in the TLS certificate chain in use, in seconds since 1970.";
             all.family("mesos_tls_certificate_expiry_time_seconds", Gauge, help)
                 .set(Labels::new([("certificate", "executors")]), expiry as f64);
         }

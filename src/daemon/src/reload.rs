@@ -269,8 +269,9 @@ impl Reload {
 fn restart_reason(flag: &str) -> &'static str {
     match flag {
         "jwt_secret_key" => {
-            "drain the agent first, or restore the previous key. With --authenticate_http_executors, \
-             the restart ends the tasks of HTTP executors whose tokens that key has signed"
+            "drain the agent first, or restore the previous key. With \
+             --authenticate_http_executors, the restart ends the tasks of HTTP executors whose \
+             tokens that key has signed"
         }
         _ => "it has changed, but is read only at the start",
     }

@@ -153,8 +153,9 @@ pub fn read_secret(path: &Path) -> Result<String, Failure> {
     Ok(stout::text::decode(&bytes).trim_end_matches(['\r', '\n']).to_owned())
 }
 
-/// The credential that is not, or not wholly, in the settings file. It is for master and agents alike, so it never has the secret that
-/// is saved for the masters: whatever answers at an agent's address could collect that.
+/// The credential that is not, or not wholly, in the settings file. It is for master and agents
+/// alike, so it never has the secret that is saved for the masters: whatever answers at an agent's
+/// address could collect that.
 fn given_credential(options: &Options, master: &Daemon) -> Result<Option<(String, String)>, Failure> {
     let Some(principal) = options.principal.as_ref().or(master.principal.as_ref()) else {
         return if options.secret_file.is_some() { Err(Failure::new("--secret-file needs --principal")) } else { Ok(None) };

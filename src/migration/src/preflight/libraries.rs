@@ -12,7 +12,8 @@ use super::Report;
 pub fn check(report: &Report) {
     if !nix::unistd::geteuid().is_root() && is_installed() {
         report.not_checked(
-            "which programs of other users need the library of Apache Mesos: run this check as root",
+            "which programs of other users need the library of Apache Mesos: run this check as \
+             root",
         );
     }
 
