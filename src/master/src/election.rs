@@ -16,11 +16,12 @@ use master_core::Event;
 use master_core::election::{Standing, Step};
 use proto::mesos::MasterInfo;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::JoinHandle;
-use zookeeper::{Candidacy, Contender, DetectorError, Group, MasterDetector};
+use tokio::task::{JoinHandle, JoinSet};
+use zookeeper::{Candidacy, Contender, DetectorError, Group, MasterDetector, QuorumRecord};
 
 use crate::flags::OnLostLeadership;
 use crate::membership::{Membership, follow_candidates};
+use crate::recorded_quorum;
 use crate::registrar::Registrar;
 use crate::shell::{Input, Inputs};
 
@@ -192,8 +193,16 @@ impl Election {
         let (of_term, mut inbox) = mpsc::channel(64);
         let inputs = self.inputs.clone();
         let (fail, failed) = oneshot::channel();
+        let (url, session_timeout) = (self.url.clone(), self.session_timeout);
+        let quorum = self.membership.borrow().quorum;
         let forward = tokio::spawn(async move {
+            // Ends with the term, so that a former leader does not overwrite its successor's record.
+            let mut recording = JoinSet::new();
             while let Some(input) = inbox.recv().await {
+                if let (Input::Event(Event::RegistryRecovered(_)), Some(quorum)) = (&input, quorum) {
+                    let record = QuorumRecord::new(&url, session_timeout);
+                    recording.spawn(recorded_quorum::store(record, quorum));
+                }
                 if let Input::Failed(reason) = input {
                     return drop(fail.send(reason));
                 }

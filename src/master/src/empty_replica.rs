@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use libprocess::{Node, Upid};
 use tokio::task::JoinSet;
+use zookeeper::QuorumRecord;
 
 use crate::doctor::probe;
 use crate::identity::standing::{Reply, Standing};
 use crate::identity::{Identity, claim_of};
 use crate::membership::Membership;
+use crate::recorded_quorum::allows_new_registry;
 
 /// The pause between rounds of questions doubles from the first to the last.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
@@ -23,6 +25,7 @@ pub async fn await_admission(
     own: &Upid,
     identity: &Identity,
     membership: &Membership,
+    mut record: QuorumRecord,
 ) {
     let mut changes = membership.subscribe();
     let mut standing = Standing::Undecided;
@@ -34,10 +37,18 @@ pub async fn await_admission(
         let quorum = members.quorum.unwrap_or(1);
         let masters = members.replicas.len();
         let mut others = members.replicas;
-        if others.remove(own) {
-            if standing.has_room(quorum, others.len()) {
+        let is_listed = others.remove(own);
+        if is_listed && standing.has_room(quorum, others.len()) {
+            // With a larger quorum, this replica cannot initialize a log alone.
+            if quorum > 1 {
                 return;
             }
+            // During the read, a master may have joined or this one may have lost its session.
+            let is_allowed = allows_new_registry(&mut record, membership).await;
+            if is_allowed && matches!(changes.has_changed(), Ok(false)) {
+                return;
+            }
+        } else if is_listed {
             if masters > most_masters {
                 most_masters = masters;
                 log_hold(quorum, masters);
@@ -59,6 +70,7 @@ pub async fn await_admission(
                 identity.announce(standing);
                 // During the round, a master may have joined or this one may have lost its session.
                 let is_current = matches!(changes.has_changed(), Ok(false));
+                // Nobody has led before the first replica, so no quorum is recorded.
                 if is_current && standing.initializes(&replies) {
                     return log_initialization(masters);
                 }

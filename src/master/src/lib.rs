@@ -7,7 +7,7 @@
 //!   [`subscribers`] the operators', and an [`outlet`] writes to one of them through its [`transport`]. [`delays`] are what
 //!   the master must not count against its peers.
 //! * [`election`]: who leads, and what that means for this master; [`membership`]: the other masters; `identity`: whether they
-//!   share its registry; [`doctor`]: what is wrong.
+//!   share its registry; `recorded_quorum`: whether an empty master may start one; [`doctor`]: what is wrong.
 //! * `explain`: why a framework gets no offers.
 //! * `hooks` and `allocation_policy`: the calls to these kinds of plug-ins.
 //! * [`http`]: the endpoints and APIs; [`views`]: what they show, built from snapshots; [`metrics`];
@@ -39,6 +39,7 @@ mod permissions;
 pub mod plan;
 pub mod program;
 mod realms;
+mod recorded_quorum;
 pub mod registrar;
 mod reload;
 mod series;

@@ -25,6 +25,8 @@ pub struct Members {
     pub departed: Vec<MasterInfo>,
     /// Why this master neither votes nor contends yet.
     pub held: Option<Hold>,
+    /// The larger quorum in ZooKeeper that keeps this empty master from leading alone.
+    pub recorded_quorum: Option<usize>,
     /// The servers of `--zk`.
     pub zookeeper: Option<String>,
 }

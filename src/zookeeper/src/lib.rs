@@ -10,6 +10,7 @@
 //! * [`payload`]: how a master describes itself in its node, in the three forms that were ever used.
 //! * [`nodes`]: plain nodes that keep data below a path.
 //! * [`replicas`]: the replicas of the replicated log find each other below the masters' path.
+//! * [`quorum`]: the quorum that the latest leader recorded there.
 //!
 //! Does not answer for what a program does when it leads or stops to lead.
 //!
@@ -25,6 +26,7 @@ pub mod machine;
 pub mod membership;
 pub mod nodes;
 pub mod payload;
+pub mod quorum;
 pub mod replicas;
 pub mod session;
 pub mod url;
@@ -33,6 +35,7 @@ pub use contender::{Candidacy, Contender};
 pub use detector::{DetectorError, MasterDetector};
 pub use group::{Group, GroupError, Joined};
 pub use membership::{Members, Membership};
+pub use quorum::QuorumRecord;
 pub use replicas::ReplicaGroup;
 pub use url::{Url, UrlError};
 

@@ -11,6 +11,9 @@ use crate::group::{Group, GroupError};
 use crate::membership::Members;
 use crate::url::Url;
 
+/// The parent of the members, below the place of election.
+pub(crate) const NODE: &str = "log_replicas";
+
 /// How long the data of all members may take before it is asked for again.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -22,7 +25,7 @@ pub struct ReplicaGroup {
 impl ReplicaGroup {
     /// The replicas of the masters that elect their leader at `election`.
     pub fn start(election: &Url, session_timeout: Duration) -> ReplicaGroup {
-        ReplicaGroup { group: Group::start(election.below("log_replicas"), session_timeout) }
+        ReplicaGroup { group: Group::start(election.below(NODE), session_timeout) }
     }
 
     /// The replicas that meet at this very place.

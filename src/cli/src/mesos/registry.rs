@@ -1,5 +1,7 @@
 //! `mesos registry`: a backup is the JSON of the leader's registry; a restore makes a replicated log of it while no master runs.
 
+mod forget_quorum;
+
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, lchown};
@@ -41,6 +43,12 @@ pub enum Command {
         #[command(flatten)]
         preview: Preview,
     },
+    /// Clear the quorum that ZooKeeper records, so that an empty single master can start afresh
+    #[command(after_help = "Example: mesos registry forget-quorum --master file:///etc/mesos/zk")]
+    ForgetQuorum {
+        #[command(flatten)]
+        preview: Preview,
+    },
 }
 
 impl Command {
@@ -53,6 +61,7 @@ impl Command {
                 keep_drains,
                 preview,
             } => restore(&file, &work_dir, keep_drains, preview, options.output),
+            Self::ForgetQuorum { preview } => forget_quorum::run(options, preview).await,
         }
     }
 }

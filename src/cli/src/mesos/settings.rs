@@ -204,6 +204,17 @@ impl Settings {
         place.split(',').map(|one| Ok(Server::new(&address(one)?, self.master.clone()))).collect()
     }
 
+    /// Where the masters elect their leader, for a command that needs ZooKeeper itself.
+    pub fn zookeeper(&self) -> Result<zookeeper::Url, Failure> {
+        const REMEDY: &str = "Give the masters' --zk as --master, such as file:///etc/mesos/zk";
+        match self.place.as_deref() {
+            Some(place) if place.starts_with("zk://") || place.starts_with("file://") => {
+                zookeeper::Url::for_election(place).map_err(|error| Failure::new(error.to_string()).and(REMEDY))
+            }
+            _ => Err(Failure::new("This command needs ZooKeeper's URL").and(REMEDY)),
+        }
+    }
+
     /// The masters as the scheduler client accepts them. Its default port for a URL is not ours.
     pub async fn scheduler_address(&self) -> Result<String, Failure> {
         if let Some(place) = self.place.as_ref().filter(|place| place.starts_with("zk://") || place.starts_with("file://")) {

@@ -88,9 +88,9 @@ pub(super) fn check(report: &mut Report, doctor: &Doctor, survey: &Survey, state
         return;
     }
     let cause = match leader {
-        None if survey.members.held == Some(Hold::Empty) => Some(format!(
-            "{own} has an empty replica and stays out of the election"
-        )),
+        None if survey.members.held == Some(Hold::Empty) => {
+            Some(why_empty_master_waits(own, survey.members.recorded_quorum))
+        }
         None if survey.members.held.is_some() => {
             report
                 .not_checked
@@ -130,6 +130,16 @@ pub(super) fn check(report: &mut Report, doctor: &Doctor, survey: &Survey, state
         None => report.failure_tolerance = masters.len().saturating_sub(1),
     }
     report.masters = masters;
+}
+
+fn why_empty_master_waits(own: Address, recorded_quorum: Option<usize>) -> String {
+    let fact = format!("{own} has an empty replica and stays out of the election");
+    match recorded_quorum {
+        Some(quorum) => format!(
+            "{fact}: it has --quorum=1, but ZooKeeper records --quorum={quorum} for this cluster"
+        ),
+        None => fact,
+    }
 }
 
 /// A replica that ZooKeeper lists but that does not reply may well vote, so it never counts as missing.

@@ -133,7 +133,10 @@ async fn run_phases(
         whitelist::follow(path.0.clone(), inputs.clone()).await;
     }
     if let Some(admission) = admission {
-        tokio::spawn(admission.run(inputs.clone()));
+        let timeout = flags.election.zk_session_timeout.to_std();
+        let url = plan.election.as_ref();
+        let record = url.map(|url| zookeeper::QuorumRecord::new(url, timeout));
+        tokio::spawn(admission.run(inputs.clone(), record));
     }
     let candidate = Candidate {
         config,

@@ -5,6 +5,7 @@ use std::path::Path;
 use libprocess::Node;
 use state_store::{Log, LogConfig};
 use tokio::sync::oneshot;
+use zookeeper::QuorumRecord;
 
 use super::StartError;
 use crate::empty_replica;
@@ -80,11 +81,13 @@ pub(super) struct Admission {
 }
 
 impl Admission {
-    /// Releases the replica, or ends the master.
-    pub async fn run(self, inputs: Inputs) {
+    /// Releases the replica, or ends the master. Without ZooKeeper, there is no `record`.
+    pub async fn run(self, inputs: Inputs, record: Option<QuorumRecord>) {
         let (replica, membership) = (self.log.replica(), &self.membership);
-        if membership.borrow().held == Some(Hold::Empty) {
-            empty_replica::await_admission(&self.node, replica, &self.identity, membership).await;
+        let is_empty = membership.borrow().held == Some(Hold::Empty);
+        if let Some(record) = record.filter(|_| is_empty) {
+            empty_replica::await_admission(&self.node, replica, &self.identity, membership, record)
+                .await;
         }
         if let Err(proof) = self.identity.check(replica, membership).await {
             membership::withdraw(replica, membership).await;
