@@ -18,7 +18,9 @@ def leaf(names: str = LOCALHOST) -> str:
     return f"{LEAF}subjectAltName={names}\n"
 
 
-def issue(path: pathlib.Path, name: str, extensions: str, ca: pathlib.Path | None = None) -> None:
+def issue(
+    path: pathlib.Path, name: str, extensions: str, ca: pathlib.Path | None = None, days: int = 365
+) -> None:
     """Writes a certificate to `path`, and its key to `path.key`. Without `ca`, it signs itself."""
     key = f"{path}.key"
     request = openssl("req -newkey rsa:2048 -nodes -keyout", key, "-subj", f"/CN={name}")
@@ -26,7 +28,7 @@ def issue(path: pathlib.Path, name: str, extensions: str, ca: pathlib.Path | Non
     settings = path.with_name(f"{path.name}.extensions")
     settings.write_text(extensions + KEY_IDENTIFIERS)
     signer = ["-CA", str(ca), "-CAkey", f"{ca}.key"] if ca else ["-signkey", key]
-    command = f"x509 -req -days 365 -set_serial {secrets.randbits(63)} -extfile"
+    command = f"x509 -req -days {days} -set_serial {secrets.randbits(63)} -extfile"
     path.write_text(openssl(command, str(settings), *signer, stdin=request))
 
 

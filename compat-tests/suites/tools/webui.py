@@ -290,6 +290,33 @@ def test_maintenance_leaves_the_windows_of_others_exactly_as_they_are(large, win
     assert http.get_json(large.address, "/maintenance/schedule") == theirs
 
 
+#: Before the page's first update of the schedule, another client stores a window.
+INTERFERE = """
+const [theirs] = arguments, original = window.fetch
+window.fetch = async (address, options) => {
+  if (options?.body?.includes?.('UPDATE_MAINTENANCE_SCHEDULE')) {
+    window.fetch = original
+    await original('maintenance/schedule', { method: 'POST', body: theirs })
+  }
+  return original(address, options)
+}"""
+
+
+@ours
+def test_maintenance_keeps_a_window_that_is_stored_at_the_same_time(own_master, window):
+    master = own_master()
+    theirs = {"machine_ids": [{"hostname": "other"}], "unavailability": {"start": {"nanoseconds": 1}}}
+    window.open(f"http://{master.address}/#/maintenance")
+    window.press("Schedule maintenance")
+    window.type("ours=10.0.0.1")
+    window.see("ours 10.0.0.1")
+    window.run(INTERFERE, json.dumps({"windows": [theirs]}))
+    confirm(window, "Schedule maintenance")
+
+    first, second = http.get_json(master.address, "/maintenance/schedule")["windows"]
+    assert (first, second["machine_ids"]) == (theirs, [{"hostname": "ours", "ip": "10.0.0.1"}])
+
+
 @ours
 def test_maintenance_does_not_replace_a_schedule_that_acls_hide(own_master, window):
     nobody = '[{"principals": {"type": "ANY"}, "machines": {"type": "NONE"}}]'

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use libprocess::http::HeaderValue;
 use proto::mesos::Resource;
 use proto::mesos::v1::maintenance::Schedule;
 use proto::mesos::v1::{ContainerId, MachineId};
@@ -65,6 +66,7 @@ pub enum Write<'a> {
 pub(crate) struct Encoded {
     pub name: &'static str,
     pub body: String,
+    pub header: Option<(&'static str, HeaderValue)>,
 }
 
 impl Encoded {
@@ -75,7 +77,11 @@ impl Encoded {
             body[name.to_lowercase()] = arguments;
         }
         let body = body.to_string();
-        Self { name, body }
+        Self {
+            name,
+            body,
+            header: None,
+        }
     }
 }
 

@@ -25,6 +25,7 @@ impl Kind {
             text: text.into(),
             refusal: None,
             is_transient: false,
+            is_tls_refusal: false,
         }
     }
 }
@@ -38,6 +39,7 @@ pub struct Failure {
     pub refusal: Option<Refusal>,
     /// Whether the same request may succeed in a moment.
     pub(crate) is_transient: bool,
+    is_tls_refusal: bool,
 }
 
 impl Failure {
@@ -65,6 +67,18 @@ impl Failure {
     /// Whether a caller that can wait should repeat a read, although the client's own attempts have failed.
     pub fn is_transient(&self) -> bool {
         self.is_transient
+    }
+
+    pub(crate) fn tls_refusal_if(self, is_tls_refusal: bool) -> Self {
+        Self {
+            is_tls_refusal,
+            ..self
+        }
+    }
+
+    /// Whether a server answered, but one side refused the other's certificate or TLS settings.
+    pub fn is_tls_refusal(&self) -> bool {
+        self.is_tls_refusal
     }
 
     /// Whether the daemon refused with this text in the body. Mesos gives many different refusals the same status.

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::{sleep, timeout};
 
 use crate::calls::{Encoded, Read, Write};
-use crate::{Connector, Failure, Kind};
+use crate::{Connector, Failure, Kind, tls};
 
 /// Default limit for finding the leader and for connecting.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -32,7 +32,7 @@ const PAUSES: [Duration; 3] = [
 
 /// Whether a request may be sent twice.
 #[derive(Clone, Copy, PartialEq)]
-enum Effect {
+pub(crate) enum Effect {
     Read,
     Write,
 }
@@ -130,12 +130,33 @@ impl Server {
         Kind::Unreachable.because(format!("{self} does not answer within {limit:?}"))
     }
 
+    fn tls_failure(&self, cause: impl std::fmt::Display) -> Failure {
+        Kind::Unreachable.because(format!(
+            "{self} cannot be reached over TLS: {cause}. Check the address, --ca, --cert and --key"
+        ))
+    }
+
+    /// Whether the server answers a TLS handshake. No request or credential is sent.
+    pub async fn speaks_tls(&self) -> bool {
+        let limit = self.access.timeout.unwrap_or(CONNECT_TIMEOUT);
+        timeout(limit, tls::is_spoken_at(&self.address())).await == Ok(true)
+    }
+
     fn broken(&self, error: &ClientError) -> Failure {
+        // With TLS 1.3, the server refuses a client's certificate after the client's handshake.
+        if let ClientError::Connection(error) = error
+            && let Some(alert) = tls::alert_in(error)
+        {
+            return self.tls_failure(alert).tls_refusal_if(true);
+        }
+
         let cause = match error {
             ClientError::Connect(_, error)
                 if self.access.tls.is_some() && error.raw_os_error().is_none() =>
             {
-                return Kind::Unreachable.because(format!("{self} cannot be reached over TLS: {error}. Check the address, --ca, --cert and --key"));
+                return self
+                    .tls_failure(error)
+                    .tls_refusal_if(tls::is_refusal(error));
             }
             ClientError::Connect(_, error) => stout::strerror(error),
             ClientError::Connection(_) if self.access.tls.is_none() => {
@@ -278,7 +299,7 @@ impl Server {
     }
 
     /// Repeats a read after transient errors, and with the password if that is demanded.
-    async fn with_retries<T, F>(&self, attempt: impl Fn(Self) -> F) -> Result<T, Failure>
+    pub(crate) async fn with_retries<T, F>(&self, attempt: impl Fn(Self) -> F) -> Result<T, Failure>
     where
         F: Future<Output = Result<T, Failure>>,
     {
@@ -340,7 +361,7 @@ impl Server {
     }
 
     /// The response is JSON: in protobuf, Apache Mesos leaves out the tasks of completed frameworks.
-    async fn post(&self, effect: Effect, call: Encoded) -> Result<Answer, Failure> {
+    pub(crate) async fn post(&self, effect: Effect, call: Encoded) -> Result<Answer, Failure> {
         let mut headers = self.headers()?;
         headers.insert(
             "Content-Type",
@@ -350,6 +371,9 @@ impl Server {
             "Accept",
             HeaderValue::from_static(ContentType::Json.as_str()),
         );
+        if let Some((name, value)) = call.header {
+            headers.insert(name, value);
+        }
         let response = self
             .exchange(effect, &self.api(), headers, call.body.into())
             .await?;
@@ -358,7 +382,11 @@ impl Server {
 
     /// Sends the call once, apart from redirects to the leader.
     pub async fn write(&self, call: Write<'_>) -> Result<(), Failure> {
-        match self.post(Effect::Write, call.encode()).await {
+        self.write_encoded(call.encode()).await
+    }
+
+    pub(crate) async fn write_encoded(&self, call: Encoded) -> Result<(), Failure> {
+        match self.post(Effect::Write, call).await {
             Err(failure) if failure.kind == Kind::Unreachable => {
                 Err(failure.and("Check whether the change was made"))
             }

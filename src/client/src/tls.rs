@@ -1,11 +1,12 @@
 //! TLS connections to masters and agents.
 
+use std::error::Error;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Once};
 
 use libprocess::Stream;
-use libprocess::tls::{Tls, TlsConfig};
+use libprocess::tls::{Refusal, Tls, TlsConfig};
 
 use crate::Failure;
 
@@ -20,6 +21,36 @@ pub struct Connector {
 /// A daemon can advertise any text. To OpenSSL, a leading dot means every machine of a domain.
 fn is_host_name(name: &str) -> bool {
     (1..=255).contains(&name.len()) && !name.starts_with('.') && !name.contains('\0')
+}
+
+/// Whether a handshake failed because of what the peer sent, and not because of the network.
+pub(crate) fn is_refusal(error: &io::Error) -> bool {
+    let is_for_another_name = error.kind() == io::ErrorKind::PermissionDenied;
+    is_for_another_name || error.get_ref().is_some_and(|cause| cause.is::<Refusal>())
+}
+
+/// OpenSSL's text for a TLS alert from the peer, if one caused this error.
+pub(crate) fn alert_in(error: &(dyn Error + 'static)) -> Option<String> {
+    std::iter::successors(Some(error), |&error| error.source())
+        .map(ToString::to_string)
+        .find(|text| text.contains(" alert "))
+}
+
+/// Whether the server completes an anonymous handshake, or refuses it with an alert.
+pub(crate) async fn is_spoken_at(authority: &str) -> bool {
+    let config = TlsConfig {
+        enabled: true,
+        enable_tls_v1_3: true,
+        ..TlsConfig::default()
+    };
+    let Ok(connector) = Connector::new(&config) else {
+        return false;
+    };
+
+    match connector.without_warning().connect(authority, None).await {
+        Ok(_) => true,
+        Err(error) => alert_in(&error).is_some(),
+    }
 }
 
 impl Connector {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
+use std::time::SystemTime;
 
 use authorizer::Authorizer;
 use libprocess::Node;
@@ -257,11 +258,26 @@ impl Reload {
                 }
             }
         }
+        warn_of_expired_certificate(&self.node);
         SUCCEEDED.store(failed == 0, Ordering::Relaxed);
         tracing::info!(
             "Finished reloading: {reloaded} reloaded, {same} unchanged, {waiting} not reloadable, {failed} failed"
         );
         self
+    }
+}
+
+/// An expired certificate is still loaded: this machine's clock may be wrong, the peers may not
+/// verify it, and the same reload may bring a CA that they need.
+fn warn_of_expired_certificate(node: &Node) {
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let has_passed = |expiry: i64| expiry <= now.as_secs() as i64;
+    if node.certificate_expiry().is_some_and(has_passed) {
+        tracing::warn!(
+            "The TLS certificate in use, or a CA of its chain, has expired. Peers that verify it \
+             refuse new connections. Renew LIBPROCESS_SSL_CERT_FILE or LIBPROCESS_SSL_CA_FILE, \
+             and reload again"
+        );
     }
 }
 

@@ -14,6 +14,7 @@ mod kill_task;
 mod operator;
 mod reads;
 mod schedule;
+mod schedule_version;
 mod scheduler;
 mod spelling;
 

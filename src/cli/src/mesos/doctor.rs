@@ -1,6 +1,7 @@
 //! `mesos doctor`: prints the report of the leader, or of any master that still answers.
 
 mod history;
+mod tls;
 
 use std::time::Duration;
 
@@ -245,7 +246,12 @@ impl Report {
 
 /// Asks all known masters at once, and the leader that they name.
 async fn examine(options: &Options, since: Option<Duration>) -> Result<Report, Failure> {
-    let ask = |master| Report::with_history(master, since);
+    let ask = |master: Server| async move {
+        match Report::with_history(master.clone(), since).await {
+            Err(failure) => Err(tls::with_cause(&master, failure).await),
+            report => report,
+        }
+    };
     let (mut failures, mut partial) = (Vec::new(), None::<Report>);
     let masters = Settings::new(options)?
         .masters()

@@ -1,5 +1,6 @@
 //! `mesos maintenance`. The API replaces the whole schedule; these commands change the named machines and keep the others.
 
+mod reschedule;
 mod switch;
 
 use std::collections::BTreeSet;
@@ -8,9 +9,8 @@ use std::time::Duration;
 use proto::mesos::v1::allocator::inverse_offer_status::Status;
 use proto::mesos::v1::maintenance::{ClusterStatus, Schedule, Window};
 use proto::mesos::v1::{DurationInfo, MachineId, TimeInfo, Unavailability};
-use serde_json::Value;
 
-use super::client::{REGISTRY, Read, Write};
+use super::client::Read;
 use super::cluster::Cluster;
 use super::model::{Agent, name_and_id};
 use super::names::{Named, short_hostname};
@@ -19,7 +19,7 @@ use super::output::{escaped, note};
 use super::plan::{Preview, Touched};
 use super::table::Table;
 use super::watch::Watch;
-use super::{Failure, Kind, time};
+use super::{Failure, time};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
@@ -257,9 +257,7 @@ impl Command {
         )? {
             return Ok(());
         }
-        if matches!(self, Self::Schedule { .. } | Self::Cancel(_)) {
-            check_whole(cluster, &schedule, target.preview).await?;
-        }
+        let preview = target.preview;
         let machine_ids: Vec<_> = machines.iter().map(Machine::message).collect();
         match self {
             Self::Down(_) => switch::down(cluster, &machines, &schedule).await?,
@@ -275,89 +273,22 @@ impl Command {
                         nanoseconds: length.as_nanos() as i64,
                     }),
                 };
-                reschedule(
-                    cluster,
-                    schedule,
-                    &machines,
-                    Some(Window {
-                        machine_ids,
-                        unavailability,
-                    }),
-                )
-                .await?;
+                let window = Window {
+                    machine_ids,
+                    unavailability,
+                };
+                reschedule::run(cluster, &machines, Some(window), preview).await?;
             }
             Self::Cancel(_) | Self::Status(_) => {
-                reschedule(cluster, schedule, &machines, None).await?
+                reschedule::run(cluster, &machines, None, preview).await?
             }
         }
         cluster.format.done(&format!("{state}: {names}."))
     }
 }
 
-/// Whether the master says that it hides windows, or lists more machines in its status.
-async fn is_filtered(cluster: &Cluster, shown: &Schedule) -> bool {
-    const PATH: &str = "/master/maintenance/schedule";
-    let response = cluster.master.open(PATH, PATH).await;
-    if response.is_ok_and(|response| response.headers.contains_key("mesos-filtered")) {
-        return true;
-    }
-
-    // Apache Mesos and releases before 0.7 do not send that header.
-    read_status(cluster).await.is_ok_and(|status| {
-        status.draining_machines.len() + status.down_machines.len() > scheduled(shown).count()
-    })
-}
-
-/// ACLs can hide windows, and writing back what was shown would delete them.
-async fn check_whole(cluster: &Cluster, shown: &Schedule, preview: Preview) -> Result<(), Failure> {
-    const HIDDEN: &str = "Part of the schedule is hidden by ACLs and would be lost. \
-        Ask for the permission get_maintenance_schedules";
-    if is_filtered(cluster, shown).await {
-        return Err(Kind::Denied.because(HIDDEN));
-    }
-
-    let stored = |registry: Value| {
-        registry["machines"]["machines"]
-            .as_array()
-            .map_or(0, Vec::len)
-    };
-    match cluster.master.get(REGISTRY).await.map(stored) {
-        Ok(count) if count > scheduled(shown).count() => Err(Kind::Denied.because(HIDDEN)),
-        Err(_) if shown.windows.is_empty() && !preview.yes => {
-            Err(Kind::Denied.because("The schedule is empty or hidden by ACLs: --yes replaces it"))
-        }
-        Ok(_) | Err(_) => Ok(()),
-    }
-}
-
-/// Moves the machines out of their windows, into `window` if there is one.
-async fn reschedule(
-    cluster: &Cluster,
-    mut schedule: Schedule,
-    machines: &[Machine],
-    window: Option<Window>,
-) -> Result<(), Failure> {
-    for window in &mut schedule.windows {
-        window
-            .machine_ids
-            .retain(|id| !machines.contains(&Machine::of(id)));
-    }
-    schedule
-        .windows
-        .retain(|window| !window.machine_ids.is_empty());
-    schedule.windows.extend(window);
-    cluster
-        .master
-        .write(Write::UpdateMaintenanceSchedule(schedule))
-        .await
-}
-
 async fn read_schedule(cluster: &Cluster) -> Result<Schedule, Failure> {
-    let response = cluster.ask(Read::GetMaintenanceSchedule).await?;
-    Ok(response
-        .get_maintenance_schedule
-        .unwrap_or_default()
-        .schedule)
+    Ok(cluster.master.maintenance_schedule().await?.schedule)
 }
 
 async fn read_status(cluster: &Cluster) -> Result<ClusterStatus, Failure> {

@@ -26,7 +26,8 @@ impl Master {
                 | OperationError::AlreadyUnreachable
                 | OperationError::AlreadyGone
                 | OperationError::Gone
-                | OperationError::NotDraining),
+                | OperationError::NotDraining
+                | OperationError::ScheduleChanged),
             ) => self.refused(continuation, &error),
         }
         if let Some(id) = returning {

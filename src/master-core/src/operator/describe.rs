@@ -42,7 +42,7 @@ impl About for OperatorCall {
                 format!("role '{}' {}", request.role(), json::to_string(request)),
             ),
             Self::RemoveQuota(role) => ("REMOVE_QUOTA", format!("role '{role}'")),
-            Self::UpdateSchedule(schedule) => {
+            Self::UpdateSchedule { schedule, .. } => {
                 let ids = schedule
                     .windows
                     .iter()

@@ -20,11 +20,11 @@ use proto::mesos::{MachineId as Message, MachineInfo, Unavailability, internal a
 use record::info;
 
 use super::permit::Permit;
-use super::{Change, Checked, Refusal, bad};
+use super::{Change, Checked, PRECONDITION_FAILED, Refusal, bad};
 use crate::agents::RemovalReason;
 use crate::ids::{AgentId, MachineId};
 use crate::master::Master;
-use crate::registry::RegistryOperation;
+use crate::registry::{OperationError, RegistryOperation, ScheduleVersion};
 use crate::state::Agent;
 
 /// A machine as error texts name it.
@@ -50,7 +50,16 @@ fn validate(ids: &[Message], seen: &mut BTreeSet<MachineId>) -> Result<(), Strin
 }
 
 impl Master {
-    pub(super) fn update_schedule(&mut self, schedule: Schedule, permit: Permit) -> Checked {
+    pub(super) fn update_schedule(&mut self, schedule: Schedule, if_version: Option<ScheduleVersion>, permit: Permit) -> Checked {
+        // The registry decides. But an outdated schedule can also lack a machine that is down by
+        // now, and its sender must be told to retry, not that the schedule is invalid.
+        if let Some(version) = &if_version
+            && *version != ScheduleVersion::of(&self.state.maintenance_schedules)
+        {
+            permit.check()?;
+            return Err((PRECONDITION_FAILED, OperationError::ScheduleChanged.to_string()));
+        }
+
         let mut scheduled = BTreeSet::new();
         for window in &schedule.windows {
             if window.machine_ids.is_empty() {
@@ -69,7 +78,8 @@ impl Master {
         }
         let erasing = self.config.maintenance_guard.as_ref().filter(|_| schedule.windows.is_empty());
         permit.check().map_err(|(status, text)| (status, erasing.cloned().unwrap_or(text)))?;
-        Ok(Some((RegistryOperation::UpdateMaintenanceSchedule(schedule.clone()), Change::Schedule(schedule))))
+        let update = RegistryOperation::UpdateMaintenanceSchedule { schedule: schedule.clone(), if_version };
+        Ok(Some((update, Change::Schedule(schedule))))
     }
 
     pub(super) fn schedule_updated(&mut self, schedule: Schedule) -> Result<(), Refusal> {

@@ -25,7 +25,7 @@ use crate::agents::Continuation;
 use crate::authorization::subject;
 use crate::ids::{AgentId, FrameworkId, Principal, RequestId};
 use crate::master::Master;
-use crate::registry::{OperationError, RegistryOperation};
+use crate::registry::{OperationError, RegistryOperation, ScheduleVersion};
 
 /// A call of the operator API that changes something.
 #[derive(Clone, Debug, PartialEq)]
@@ -38,8 +38,8 @@ pub enum OperatorCall {
     SetQuota(QuotaRequest),
     /// A role has no quota any more.
     RemoveQuota(String),
-    /// Replaces the maintenance schedule.
-    UpdateSchedule(Schedule),
+    /// Replaces the maintenance schedule. With `if_version`, only if it still has that version.
+    UpdateSchedule { schedule: Schedule, if_version: Option<ScheduleVersion> },
     /// Machines of the schedule go down, with their agents.
     StartMaintenance(Vec<MachineMessage>),
     /// Machines that were down are up again.
@@ -79,6 +79,8 @@ pub(crate) enum Change {
 /// Status and text of a refusal.
 type Refusal = (u16, String);
 
+const PRECONDITION_FAILED: u16 = 412;
+
 fn bad(text: impl Into<String>) -> Refusal {
     (400, text.into())
 }
@@ -97,7 +99,7 @@ impl Master {
             OperatorCall::UpdateQuota { configs, force } => self.update_quota(configs, force, permit),
             OperatorCall::SetQuota(request) => self.set_quota(&request, permit),
             OperatorCall::RemoveQuota(role) => self.remove_quota(&role, permit),
-            OperatorCall::UpdateSchedule(schedule) => self.update_schedule(schedule, permit),
+            OperatorCall::UpdateSchedule { schedule, if_version } => self.update_schedule(schedule, if_version, permit),
             OperatorCall::StartMaintenance(machines) => self.start_maintenance(machines, permit),
             OperatorCall::StopMaintenance(machines) => self.stop_maintenance(machines, permit),
             OperatorCall::Drain { id, config } => self.drain(id, config, permit),
@@ -156,9 +158,15 @@ impl Master {
         if let Change::Gone { id, .. } = change {
             self.pending.marking_gone.remove(id);
         }
-        self.warn(format!("The registry refused what an operator asked for: {error}"));
+        // A conflict is routine for clients that update the schedule at the same time.
+        let status = if *error == OperationError::ScheduleChanged {
+            PRECONDITION_FAILED
+        } else {
+            self.warn(format!("The registry refused what an operator asked for: {error}"));
+            409
+        };
         if let Some(request) = request {
-            self.respond(request, 409, error.to_string());
+            self.respond(request, status, error.to_string());
         }
     }
 }

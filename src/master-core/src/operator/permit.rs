@@ -30,7 +30,7 @@ impl Master {
             OperatorCall::SetQuota(request) => may(Action::UpdateQuota, Some(request.role())),
             OperatorCall::RemoveQuota(role) => may(Action::UpdateQuota, Some(role)),
             // Nothing is asked where no machine is named and none can be dropped: the registry may be storing a schedule.
-            OperatorCall::UpdateSchedule(schedule) => {
+            OperatorCall::UpdateSchedule { schedule, .. } => {
                 let stored = |waiting: &Continuation| matches!(waiting, Continuation::Changed { change, .. } if matches!(**change, Change::Schedule(_)));
                 let unplanned = self.state.machines.is_empty() && !self.tickets.values().any(stored);
                 let unguarded = unplanned || self.config.maintenance_guard.is_none();

@@ -20,6 +20,7 @@ mod prune;
 mod reactivate_agent;
 mod recover;
 mod remove_slave;
+mod schedule_version;
 mod start_maintenance;
 mod stop_maintenance;
 mod update_maintenance_schedule;
@@ -29,6 +30,7 @@ mod update_weights;
 
 pub use contents::{Contents, Piece};
 pub use listed::Listed;
+pub use schedule_version::ScheduleVersion;
 pub(crate) use stop_maintenance::leave;
 
 /// Why an operation did not apply.
@@ -46,6 +48,8 @@ pub enum OperationError {
     Gone,
     #[error("Agent is not DRAINING")]
     NotDraining,
+    #[error("The maintenance schedule has changed since it was read. Read it again, and repeat the update")]
+    ScheduleChanged,
     /// The registrar could not store.
     #[error("{0}")]
     Storage(String),
@@ -82,8 +86,8 @@ pub enum RegistryOperation {
     DeactivateAgent(AgentId),
     /// An agent may work again.
     ReactivateAgent(AgentId),
-    /// When which machines will be down.
-    UpdateMaintenanceSchedule(maintenance::Schedule),
+    /// When which machines will be down. With `if_version`, only if the stored schedule has that version.
+    UpdateMaintenanceSchedule { schedule: maintenance::Schedule, if_version: Option<ScheduleVersion> },
     /// Machines are down.
     StartMaintenance(Vec<MachineId>),
     /// Machines are up.
@@ -108,7 +112,9 @@ impl RegistryOperation {
             Self::MarkAgentDrained(id) => mark_agent_drained::apply(registry, id),
             Self::DeactivateAgent(id) => deactivate_agent::apply(registry, id),
             Self::ReactivateAgent(id) => reactivate_agent::apply(registry, id),
-            Self::UpdateMaintenanceSchedule(schedule) => update_maintenance_schedule::apply(registry, schedule),
+            Self::UpdateMaintenanceSchedule { schedule, if_version } => {
+                update_maintenance_schedule::apply(registry, schedule, if_version.as_ref())
+            }
             Self::StartMaintenance(machines) => start_maintenance::apply(registry, machines),
             Self::StopMaintenance(machines) => stop_maintenance::apply(registry, machines),
         }
@@ -131,7 +137,7 @@ impl RegistryOperation {
             Self::MarkAgentDrained(_) => "MarkAgentDrained",
             Self::DeactivateAgent(_) => "DeactivateAgent",
             Self::ReactivateAgent(_) => "ReactivateAgent",
-            Self::UpdateMaintenanceSchedule(_) => "UpdateMaintenanceSchedule",
+            Self::UpdateMaintenanceSchedule { .. } => "UpdateMaintenanceSchedule",
             Self::StartMaintenance(_) => "StartMaintenance",
             Self::StopMaintenance(_) => "StopMaintenance",
         }

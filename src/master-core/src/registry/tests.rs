@@ -221,7 +221,7 @@ fn a_machine_that_is_up_again_leaves_the_schedule() {
     let start = TimeInfo { nanoseconds: 1 };
     let unavailability = proto::mesos::Unavailability { start, duration: None };
     let windows = vec![maintenance::Window { machine_ids: vec![id.clone()], unavailability }];
-    let update = RegistryOperation::UpdateMaintenanceSchedule(maintenance::Schedule { windows });
+    let update = RegistryOperation::UpdateMaintenanceSchedule { schedule: maintenance::Schedule { windows }, if_version: None };
     assert_eq!(update.apply(&mut registry), Ok(true));
     let machines = vec![MachineId::from(&id)];
     assert_eq!(RegistryOperation::StartMaintenance(machines.clone()).apply(&mut registry), Ok(true));
@@ -229,4 +229,25 @@ fn a_machine_that_is_up_again_leaves_the_schedule() {
     assert_eq!(mode(&registry), proto::mesos::machine_info::Mode::Down);
     assert_eq!(RegistryOperation::StopMaintenance(machines).apply(&mut registry), Ok(true));
     assert!(registry.rest.machines.unwrap().machines.is_empty() && registry.rest.schedules.is_empty());
+}
+
+#[test]
+fn of_two_updates_of_the_same_schedule_version_only_the_first_applies() {
+    let mut registry = Contents::default();
+    let read = ScheduleVersion::of(&registry.rest.schedules);
+    let update = |hostname: &str, if_version| {
+        let id = proto::mesos::MachineId { hostname: Some(hostname.into()), ip: None };
+        let window = maintenance::Window { machine_ids: vec![id], ..Default::default() };
+        let schedule = maintenance::Schedule { windows: vec![window] };
+        RegistryOperation::UpdateMaintenanceSchedule { schedule, if_version }
+    };
+
+    assert_eq!(update("a", Some(read.clone())).apply(&mut registry), Ok(true));
+    let stored = registry.rest.clone();
+    assert_eq!(update("b", Some(read)).apply(&mut registry), Err(OperationError::ScheduleChanged));
+    assert_eq!(registry.rest, stored);
+
+    let current = ScheduleVersion::of(&stored.schedules);
+    assert_eq!(update("b", Some(current)).apply(&mut registry), Ok(true));
+    assert_eq!(update("c", None).apply(&mut registry), Ok(true));
 }

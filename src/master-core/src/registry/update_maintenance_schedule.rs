@@ -5,10 +5,19 @@ use std::collections::BTreeMap;
 use proto::mesos::internal::registry;
 use proto::mesos::{MachineInfo, machine_info, maintenance};
 
-use super::{Contents, OperationError};
+use super::{Contents, OperationError, ScheduleVersion};
 use crate::ids::MachineId;
 
-pub(super) fn apply(registry: &mut Contents, schedule: &maintenance::Schedule) -> Result<bool, OperationError> {
+pub(super) fn apply(
+    registry: &mut Contents,
+    schedule: &maintenance::Schedule,
+    if_version: Option<&ScheduleVersion>,
+) -> Result<bool, OperationError> {
+    // Only here are the updates that were queued before this one visible.
+    if if_version.is_some_and(|version| *version != ScheduleVersion::of(&registry.rest.schedules)) {
+        return Err(OperationError::ScheduleChanged);
+    }
+
     let windows = schedule.windows.iter();
     let scheduled = windows.flat_map(|window| window.machine_ids.iter().map(move |id| (id, window.unavailability)));
     let mut scheduled: BTreeMap<MachineId, _> = scheduled.map(|(id, when)| (MachineId::from(id), (id, when))).collect();

@@ -265,7 +265,8 @@ pub fn operator_call(words: &Words) -> OperatorCall {
         "schedule" => {
             let unavailability = Unavailability { start: TimeInfo { nanoseconds: 1 }, duration: None };
             let window = machine().map(|id| maintenance::Window { machine_ids: vec![id], unavailability });
-            OperatorCall::UpdateSchedule(maintenance::Schedule { windows: window.into_iter().collect() })
+            let schedule = maintenance::Schedule { windows: window.into_iter().collect() };
+            OperatorCall::UpdateSchedule { schedule, if_version: None }
         }
         "down" => OperatorCall::StartMaintenance(machine().into_iter().collect()),
         "up" => OperatorCall::StopMaintenance(machine().into_iter().collect()),

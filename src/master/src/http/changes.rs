@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use authorizer::Action;
 use libprocess::http::observe::Purpose;
-use libprocess::http::{Endpoint, Query, Request, Response, Router, header};
+use libprocess::http::{Endpoint, Query, Request, Response, Router};
 use libprocess::processes::HelpText;
 use master_core::{Event, OperatorCall, State};
 use prost::{Message, Name};
@@ -14,7 +14,7 @@ use proto::mesos::offer::{Operation, operation};
 use proto::mesos::quota::QuotaStatus;
 use proto::mesos;
 
-use super::{Asker, Context, READONLY, READWRITE, after_recovery};
+use super::{Asker, Context, READONLY, READWRITE, after_recovery, schedule_version};
 use crate::views::maintenance;
 use crate::views::viewer::Viewer;
 
@@ -39,7 +39,10 @@ pub(super) fn destruction(volumes: Vec<mesos::Resource>) -> Operation {
 }
 
 /// Hands the change to the master's loop and answers when it is done.
-pub async fn perform(context: &Context, request: &Request, call: OperatorCall) -> Response {
+pub async fn perform(context: &Context, request: &Request, mut call: OperatorCall) -> Response {
+    if let OperatorCall::UpdateSchedule { if_version, .. } = &mut call {
+        *if_version = schedule_version::expected(request);
+    }
     request.describe(Purpose::Change, &[&call]);
     let asker = context.asker(request);
     let (principal, permissions) = (asker.principal(), asker.permissions());
@@ -100,7 +103,7 @@ fn posted(path: &str, request: &Request) -> Result<OperatorCall, String> {
             let value = object(&request.body)?;
             super::schedule::check_keys(&value)?;
             let schedule = json::from_value(&value).map_err(|error| error.to_string())?;
-            Ok(OperatorCall::UpdateSchedule(schedule))
+            Ok(OperatorCall::UpdateSchedule { schedule, if_version: None })
         }
     }
 }
@@ -140,11 +143,7 @@ async fn schedule(context: Arc<Context>, request: Request) -> Response {
         "GET" => {
             let schedule = context.asker(&request).shown(Action::GetMaintenanceSchedule, || maintenance::schedule(&state));
             let mut response = Response::json(sorted(&schedule), request.jsonp());
-
-            // A tool that wrote this view back would remove the hidden windows.
-            if schedule.windows.len() < maintenance::schedule(&state).windows.len() {
-                response.set(header::HeaderName::from_static("mesos-filtered"), "true");
-            }
+            schedule_version::label(&mut response, &schedule, &state);
             response
         }
         "POST" => change(context, "/maintenance/schedule", request).await,

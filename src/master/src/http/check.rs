@@ -77,7 +77,12 @@ pub fn check(call: Call) -> Result<MasterCall, String> {
         Type::SetQuota => Change::SetQuota(part!(call.set_quota)?.quota_request).into(),
         Type::RemoveQuota => Change::RemoveQuota(part!(call.remove_quota)?.role).into(),
         Type::UpdateMaintenanceSchedule => {
-            Change::UpdateSchedule(part!(call.update_maintenance_schedule)?.schedule).into()
+            let schedule = part!(call.update_maintenance_schedule)?.schedule;
+            Change::UpdateSchedule {
+                schedule,
+                if_version: None,
+            }
+            .into()
         }
         Type::StartMaintenance => {
             Change::StartMaintenance(part!(call.start_maintenance)?.machines).into()

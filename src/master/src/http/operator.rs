@@ -18,7 +18,7 @@ use record::{Field, info};
 
 use super::check::{MasterCall, check};
 use super::schedule::check_call;
-use super::{Asker, Context, changes, decoding, posted, recovered, refused};
+use super::{Asker, Context, changes, decoding, posted, recovered, refused, schedule_version};
 use crate::outlet::Outlet;
 use crate::shell::{Handle, PeerInput};
 use crate::subscribers::NewSubscriber;
@@ -125,13 +125,7 @@ async fn answer(context: &Arc<Context>, call: MasterCall, accepted: ContentType,
             get_maintenance_status: Some(response::GetMaintenanceStatus { status: asker.shown(Action::GetMaintenanceStatus, || maintenance::status(&state)) }),
             ..Answer::default()
         }),
-        MasterCall::GetMaintenanceSchedule => message(accepted, Answer {
-            r#type: Some(Answered::GetMaintenanceSchedule as i32),
-            get_maintenance_schedule: Some(response::GetMaintenanceSchedule {
-                schedule: asker.shown(Action::GetMaintenanceSchedule, || maintenance::schedule(&state)),
-            }),
-            ..Answer::default()
-        }),
+        MasterCall::GetMaintenanceSchedule => schedule(&state, accepted, &asker),
         MasterCall::GetQuota => message(accepted, Answer {
             r#type: Some(Answered::GetQuota as i32),
             get_quota: Some(response::GetQuota { status: changes::quota_status(&state, &asker) }),
@@ -161,6 +155,17 @@ async fn read(context: &Context, state: Arc<State>, read: Read, accepted: Conten
         Ok(body) => Response::with_type(accepted.as_str(), body),
         Err(error) => Response::internal_server_error(error),
     }
+}
+
+fn schedule(state: &State, accepted: ContentType, asker: &Asker) -> Response {
+    let shown = asker.shown(Action::GetMaintenanceSchedule, || maintenance::schedule(state));
+    let mut response = message(accepted, Answer {
+        r#type: Some(Answered::GetMaintenanceSchedule as i32),
+        get_maintenance_schedule: Some(response::GetMaintenanceSchedule { schedule: shown.clone() }),
+        ..Answer::default()
+    });
+    schedule_version::label(&mut response, &shown, state);
+    response
 }
 
 fn flags(context: &Context) -> Answer {

@@ -61,18 +61,23 @@ export async function master(path, parameters = {}) {
 // Whether the master says that ACLs hide a part of this endpoint's response.
 export const isFiltered = async (path) => (await request(path)).headers.has('Mesos-Filtered')
 
-export const post = (message, signal) => request('api/v1', {
-  method: 'POST', headers: { 'Content-Type': 'application/json', Accept: 'application/json' }, body: JSON.stringify(message), signal })
+export const post = (message, signal, headers) => request('api/v1', {
+  method: 'POST', headers: { 'Content-Type': 'application/json', Accept: 'application/json', ...headers }, body: JSON.stringify(message), signal })
 
 // POST of a form to a master's endpoint, and the text of the response.
 export const postForm = async (path, fields) => (await request(path, { method: 'POST', body: new URLSearchParams(fields) })).text()
 
-// A call of the operator API, and its part of the response. Nanoseconds become strings: as numbers they would be rounded.
-export async function call(type, part) {
-  const text = await (await post({ type, [type.toLowerCase()]: part })).text()
+// A call of the operator API. Returns its part of the response, and the response's headers.
+// Nanoseconds become strings: as numbers they would be rounded.
+export async function callWithHeaders(type, part, headers) {
+  const response = await post({ type, [type.toLowerCase()]: part }, undefined, headers)
+  const text = await response.text()
   session.accepted = true
-  return text ? JSON.parse(text.replace(/"nanoseconds":(-?\d+)/g, '"nanoseconds":"$1"'))[type.toLowerCase()] : undefined
+  const result = text ? JSON.parse(text.replace(/"nanoseconds":(-?\d+)/g, '"nanoseconds":"$1"'))[type.toLowerCase()] : undefined
+  return { result, headers: response.headers }
 }
+
+export const call = async (type, part) => (await callWithHeaders(type, part)).result
 
 const agentHost = (agent) => `//${agent.hostname}:${agent.port}`
 const direct = new Set() // agents that last answered the browser, and not through the master

@@ -1,6 +1,6 @@
 // Which machines will be or are down for maintenance, and the changes to that.
 import { agentPlan, effect, list, nanoseconds } from '../actions.js'
-import { call, isFiltered } from '../api.js'
+import { call, callWithHeaders, isFiltered } from '../api.js'
 import { agents, mayCall } from '../cluster.js'
 import { ask, field } from '../dialog.js'
 import { button, note, tools } from '../dom.js'
@@ -14,18 +14,41 @@ const machineOf = (agent) => ({ hostname: agent.hostname, ip: agent.pid.match(/@
 const registered = () => [...agents().values()].filter((agent) => !agent.recovered)
 const plan = (ids) => agentPlan(registered().filter((agent) => ids.map(machine).includes(machine(machineOf(agent)))).map((agent) => agent.id))
 
-// The master takes only whole schedules, so the latest is read just before the change.
-async function reschedule(ids, unavailability) {
-  // The endpoint can be disabled. Any other error also stops the calls below.
-  if (await isFiltered('maintenance/schedule').catch(() => false)) {
+const MAX_ATTEMPTS = 20
+const MAX_PAUSE = 500 // ms
+
+// The master takes only whole schedules. Returns false if the schedule changed after it was read.
+async function tryReschedule(ids, unavailability) {
+  const { result, headers } = await callWithHeaders('GET_MAINTENANCE_SCHEDULE')
+  const version = headers.get('Mesos-Schedule-Version')
+
+  // Only a whole schedule has a version. An older master, or a proxy, may send neither header here.
+  if (!version && (headers.has('Mesos-Filtered') || await isFiltered('maintenance/schedule').catch(() => false))) {
     throw new Error('Part of the schedule is hidden by ACLs and would be lost. '
       + 'Ask for the permission get_maintenance_schedules')
   }
 
   const moved = new Set(ids.map(machine))
-  const { windows = [] } = (await call('GET_MAINTENANCE_SCHEDULE')).schedule
+  const { windows = [] } = result.schedule
   const others = windows.map((w) => ({ ...w, machine_ids: w.machine_ids.filter((id) => !moved.has(machine(id))) })).filter((w) => w.machine_ids.length)
-  await call('UPDATE_MAINTENANCE_SCHEDULE', { schedule: { windows: unavailability ? [...others, { machine_ids: ids, unavailability }] : others } })
+  const schedule = { windows: unavailability ? [...others, { machine_ids: ids, unavailability }] : others }
+
+  const condition = version ? { 'Mesos-If-Schedule-Version': version } : {}
+  try {
+    await callWithHeaders('UPDATE_MAINTENANCE_SCHEDULE', { schedule }, condition)
+    return true
+  } catch (error) {
+    if (error.status === 412) return false
+    throw error
+  }
+}
+
+async function reschedule(ids, unavailability) {
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+    if (await tryReschedule(ids, unavailability)) return
+    await new Promise((resolve) => setTimeout(resolve, Math.random() * MAX_PAUSE))
+  }
+  throw new Error('Other clients keep changing the schedule. Nothing was changed: try again')
 }
 
 // A window reaches an agent only if both its host name and its IP address are in it.

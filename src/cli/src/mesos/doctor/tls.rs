@@ -1,0 +1,26 @@
+//! Tells a master that TLS keeps doctor from examining apart from one that does not answer.
+
+use outcomes::runbooks;
+
+use crate::mesos::Failure;
+use crate::mesos::client::Server;
+
+/// If TLS caused the failure, returns one that says so, and that does not count as unreachable.
+pub(super) async fn with_cause(master: &Server, failure: Failure) -> Failure {
+    // A dying master, or a proxy without one, also closes connections. A handshake proves TLS.
+    let cause = if failure.is_tls_refusal() {
+        failure.to_string()
+    } else if failure.is_transient() && master.access.tls.is_none() && master.speaks_tls().await {
+        format!("{master} requires TLS: use --ca, and --cert and --key if it verifies clients")
+    } else {
+        return failure;
+    };
+
+    let has_expired = cause.contains("expired");
+    let failure = Failure::new(cause).and("Doctor could not examine this master");
+    if has_expired {
+        let runbook = runbooks::path("certificate_expiring");
+        return failure.and(&format!("To renew a certificate, see {runbook}"));
+    }
+    failure
+}
