@@ -6,7 +6,7 @@ Version: %{mesos_version}
 Release: 1
 Summary: Cluster manager, a drop-in replacement of Apache Mesos 1.11.0
 License: Apache-2.0
-Requires: /usr/bin/curl, /usr/bin/logger, tar, gzip, unzip, libarchive
+Requires: /usr/bin/curl, /usr/bin/logger, grep, sed, tar, gzip, unzip, libarchive
 Requires(pre): coreutils, findutils
 Obsoletes: aventer-mesos < 2
 Provides: aventer-mesos = %{version}

@@ -83,7 +83,7 @@ def agent_is_alone_in_its_unit():
     pids = set((unit / "cgroup.procs").read_text().split()) - {systemctl("show", "--property=MainPID", "--value", "mesos-slave")}
     commands = [pathlib.Path(f"/proc/{pid}/cmdline").read_text() for pid in pids]
     # The unit's wrapper sends the agent's own output to syslog.
-    if others := [command for command in commands if not command.startswith("logger\0")]:
+    if others := [command for command in commands if not command.startswith(("logger\0", "sed\0"))]:
         raise NotReady(others)
     return True
 
