@@ -125,6 +125,55 @@ def test_the_dashboard_and_the_alerts_ask_for_series_that_exist(watched: list[An
         eventually(lambda expression=expression: query(watched[2], expression), what=expression)
 
 
+def panels() -> dict[str, Any]:
+    found = json.loads((PACKAGED / "dashboard.json").read_text())["panels"]
+    return {panel["title"]: panel for panel in found}
+
+
+def test_current_values_and_top_lists_are_instant_queries() -> None:
+    # Over a range, a number outlasts its series, and topk picks other series at each step.
+    for title, panel in panels().items():
+        for target in panel["targets"]:
+            is_current = panel["type"] != "timeseries" or "topk" in target["expr"]
+            assert target.get("instant", False) == is_current, title
+
+
+def test_the_dashboard_counts_a_dead_agent_once_and_shows_an_outage(tmp_path: Path) -> None:
+    def shows(title: str, at: str, *values: float, labels: str = "{}") -> list[object]:
+        targets = panels()[title]["targets"]
+        expressions = [target["expr"].replace("$job", "mesos") for target in targets]
+        samples = [[{"labels": labels, "value": value}] for value in values] or [[]]
+        pairs = zip(expressions, samples, strict=True)
+        return [{"expr": text, "eval_time": at, "exp_samples": found} for text, found in pairs]
+
+    # One of two agents dies in minute 1, and the master in minute 2.
+    series = {
+        'elected{job="mesos"}': "1 1 stale",
+        'slaves_active{job="mesos"}': "2 1 stale",
+        'slaves_inactive{job="mesos"}': "0 1 stale",
+        'slaves_disconnected{job="mesos"}': "0 1 stale",
+        'slaves_unreachable{job="mesos"}': "0 0 stale",
+        'findings{job="mesos",finding="agents_unresponsive"}': "0 1 stale",
+    }
+    findings = "Findings of mesos doctor"
+    checks = [
+        *shows(findings, "0m", 0, labels='{finding="none"}'),
+        *shows(findings, "1m", 1, labels='{finding="agents_unresponsive"}'),
+        *shows("Agents", "1m", 1, 0, 1, 0),
+        *shows("Leading masters", "1m", 1),
+        *shows("Leading masters", "2m", 0),
+        *shows("Active agents", "2m"),
+        *shows(findings, "2m"),
+    ]
+
+    inputs = [{"series": f"mesos_master_{name}", "values": text} for name, text in series.items()]
+    case = {"interval": "1m", "input_series": inputs, "promql_expr_test": checks}
+    (tmp_path / "case").write_text(json.dumps({"tests": [case]}))
+    command = ["promtool", "test", "rules", str(tmp_path / "case")]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
     def case(alert: str, series: dict[str, str]) -> object:
         def firing(at: str, samples: list[object]) -> object:
