@@ -1,4 +1,5 @@
 """What released programs left on disk is opened whole, by every later one. `formats/` has the samples, and says how they are made."""
+import json
 import os
 import pathlib
 import shutil
@@ -7,10 +8,11 @@ import types
 import pytest
 
 from formats import access, cluster as clusters, containers as boxes, leftovers, pulls, xfs
-from formats import outdated
+from formats import outdated, quorum
 from formats.machine import HOME, own_network, unpack, why_not
 from harness import http
 from harness.cgroups import disposable
+from harness.election import server  # noqa: F401
 from harness.linux_agent import LinuxAgent
 from harness.messages import make
 from harness.pid_scheduler import PidScheduler
@@ -21,6 +23,7 @@ from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import NO_FILTER
 from harness.waiting import eventually
+from harness.zookeeper import ElectedMaster, closing
 
 FORMATS = sorted((path.name for path in (pathlib.Path(clusters.__file__).parent).glob("[0-9]*/")), key=int)
 pytestmark = [pytest.mark.ours_only("samples are of our programs"), pytest.mark.skipif(bool(why_not()), reason=str(why_not())),
@@ -314,6 +317,18 @@ def test_sandboxes_without_checkpoints_and_an_unfinished_pull_are_collected(open
     finally:
         machine.kill()
         boxes.remove_groups(leftovers.ROOT)
+
+
+@pytest.mark.parametrize("format", formats_with("quorum"))
+def test_the_quorum_in_zookeeper_holds_an_empty_single_master_back(format, server, daemons):  # noqa: F811
+    sample = pathlib.Path(quorum.__file__).parent / format / "quorum.json"
+    with closing(server.start().client()) as client:
+        for node, data in json.loads(sample.read_text())["nodes"].items():
+            client.create(node, data.encode())
+
+    master = daemons(ElectedMaster(server.url(quorum.PATH), quorum.MASTER | {"quorum": 1})).start()
+    master.wait_logged("ZooKeeper records --quorum=2")
+    assert not master.leads()
 
 
 def returned(machine, about, start_agent):
