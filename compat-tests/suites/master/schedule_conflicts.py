@@ -38,9 +38,10 @@ def by_call(master, content, version=None):
 
 
 def version_of(master):
-    response = http.post_json(master.address, "/api/v1", {"type": "GET_MAINTENANCE_SCHEDULE"})
-    assert response.header(VERSION) == http.get(master.address, PATH).header(VERSION)
-    return response.header(VERSION)
+    call, want = {"type": "GET_MAINTENANCE_SCHEDULE"}, {"Mesos-Want-Schedule-Version": "true"}
+    version = http.post_json(master.address, "/api/v1", call, want).header(VERSION)
+    assert version == http.get(master.address, PATH, want).header(VERSION)
+    return version
 
 
 def stored(master):

@@ -168,6 +168,18 @@ def grow_to_five_and_shrink(machines, page):
     page.see("check")
 
 
+def start_afresh(machines, page):
+    for name in MASTERS:
+        machines.run("systemctl stop mesos-master; rm -r /var/lib/mesos/replicated_log", name)
+    machines.configure("master1", quorum=1)
+    machines.run("systemctl start mesos-master")
+    machines.wait("grep -q 'ZooKeeper records --quorum=2' /var/log/mesos/mesos-master.INFO")
+
+    page.do("afresh")
+    machines.wait("mesos quota show")
+    assert "cpus:3" not in machines.run("mesos quota show")
+
+
 @pytest.mark.needs("mesos-resolve")
 def test_a_task_and_a_quota_survive_while_masters_are_added_replaced_and_removed(machines):
     machines.start_zookeeper()
@@ -194,9 +206,10 @@ def test_a_task_and_a_quota_survive_while_masters_are_added_replaced_and_removed
 
         machines.run(f"ln -sf {BIN_DIR.resolve()}/mesos-resolve /usr/bin")
         assert f"{ADDRESSES[leader_last(machines)[-1]]}:5050" in page.do("leader").split()
+        assert "cpus:3" in machines.run("mesos quota show")
+        assert running_tasks(machines) == before
 
-    assert "cpus:3" in machines.run("mesos quota show")
-    assert running_tasks(machines) == before
+        start_afresh(machines, page)
 
 
 def lose_and_unpack_settings(machines, page):

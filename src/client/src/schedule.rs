@@ -8,6 +8,7 @@ use crate::server::Effect;
 use crate::{Failure, Read, Server, Write};
 
 const VERSION: &str = "mesos-schedule-version";
+const WANT_VERSION: &str = "mesos-want-schedule-version";
 const IF_VERSION: &str = "mesos-if-schedule-version";
 const PRECONDITION_FAILED: u16 = 412;
 
@@ -25,7 +26,8 @@ impl Server {
     }
 
     async fn read_schedule_once(self) -> Result<ShownSchedule, Failure> {
-        let call = Read::GetMaintenanceSchedule.encode();
+        let mut call = Read::GetMaintenanceSchedule.encode();
+        call.header = Some((WANT_VERSION, HeaderValue::from_static("true")));
         let response = self.post(Effect::Read, call).await?;
         let version = response.headers.get(VERSION).cloned();
 

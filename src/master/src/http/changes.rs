@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use authorizer::Action;
 use libprocess::http::observe::Purpose;
-use libprocess::http::{Endpoint, Query, Request, Response, Router};
+use libprocess::http::{Endpoint, Query, Request, Response, Router, header};
 use libprocess::processes::HelpText;
 use master_core::{Event, OperatorCall, State};
 use prost::{Message, Name};
@@ -143,7 +143,12 @@ async fn schedule(context: Arc<Context>, request: Request) -> Response {
         "GET" => {
             let schedule = context.asker(&request).shown(Action::GetMaintenanceSchedule, || maintenance::schedule(&state));
             let mut response = Response::json(sorted(&schedule), request.jsonp());
-            schedule_version::label(&mut response, &schedule, &state);
+            schedule_version::label(&mut response, &request, &schedule, &state);
+
+            // A tool that wrote this view back would remove the hidden windows.
+            if schedule_version::is_filtered(&schedule, &state) {
+                response.set(header::HeaderName::from_static("mesos-filtered"), "true");
+            }
             response
         }
         "POST" => change(context, "/maintenance/schedule", request).await,

@@ -125,7 +125,7 @@ async fn answer(context: &Arc<Context>, call: MasterCall, accepted: ContentType,
             get_maintenance_status: Some(response::GetMaintenanceStatus { status: asker.shown(Action::GetMaintenanceStatus, || maintenance::status(&state)) }),
             ..Answer::default()
         }),
-        MasterCall::GetMaintenanceSchedule => schedule(&state, accepted, &asker),
+        MasterCall::GetMaintenanceSchedule => schedule(&state, request, accepted, &asker),
         MasterCall::GetQuota => message(accepted, Answer {
             r#type: Some(Answered::GetQuota as i32),
             get_quota: Some(response::GetQuota { status: changes::quota_status(&state, &asker) }),
@@ -157,14 +157,14 @@ async fn read(context: &Context, state: Arc<State>, read: Read, accepted: Conten
     }
 }
 
-fn schedule(state: &State, accepted: ContentType, asker: &Asker) -> Response {
+fn schedule(state: &State, request: &Request, accepted: ContentType, asker: &Asker) -> Response {
     let shown = asker.shown(Action::GetMaintenanceSchedule, || maintenance::schedule(state));
     let mut response = message(accepted, Answer {
         r#type: Some(Answered::GetMaintenanceSchedule as i32),
         get_maintenance_schedule: Some(response::GetMaintenanceSchedule { schedule: shown.clone() }),
         ..Answer::default()
     });
-    schedule_version::label(&mut response, &shown, state);
+    schedule_version::label(&mut response, request, &shown, state);
     response
 }
 

@@ -10,18 +10,20 @@ use proto::mesos::maintenance::Schedule;
 
 const VERSION: HeaderName = HeaderName::from_static("mesos-schedule-version");
 const IF_VERSION: HeaderName = HeaderName::from_static("mesos-if-schedule-version");
-const FILTERED: HeaderName = HeaderName::from_static("mesos-filtered");
+const WANT_VERSION: HeaderName = HeaderName::from_static("mesos-want-schedule-version");
 
-/// Labels a response that shows `shown` of the state's schedule.
-pub(super) fn label(response: &mut Response, shown: &Schedule, state: &State) {
-    let schedules = &state.maintenance_schedules;
-    let stored = schedules.first().map_or(0, |whole| whole.windows.len());
+/// Whether `shown` lacks windows of the state's schedule.
+pub(super) fn is_filtered(shown: &Schedule, state: &State) -> bool {
+    let stored = state.maintenance_schedules.first();
+    shown.windows.len() < stored.map_or(0, |whole| whole.windows.len())
+}
 
+/// Adds the version, if the request asks for it: other clients get the headers of 1.11.0.
+pub(super) fn label(response: &mut Response, request: &Request, shown: &Schedule, state: &State) {
     // A tool that wrote a partial view back would remove the hidden windows.
-    if shown.windows.len() < stored {
-        response.set(FILTERED, "true");
-    } else {
-        response.set(VERSION, &ScheduleVersion::of(schedules).0);
+    if request.headers.contains_key(WANT_VERSION) && !is_filtered(shown, state) {
+        let version = ScheduleVersion::of(&state.maintenance_schedules);
+        response.set(VERSION, &version.0);
     }
 }
 

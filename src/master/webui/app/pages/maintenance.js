@@ -19,11 +19,11 @@ const MAX_PAUSE = 500 // ms
 
 // The master takes only whole schedules. Returns false if the schedule changed after it was read.
 async function tryReschedule(ids, unavailability) {
-  const { result, headers } = await callWithHeaders('GET_MAINTENANCE_SCHEDULE')
+  const { result, headers } = await callWithHeaders('GET_MAINTENANCE_SCHEDULE', undefined, { 'Mesos-Want-Schedule-Version': 'true' })
   const version = headers.get('Mesos-Schedule-Version')
 
-  // Only a whole schedule has a version. An older master, or a proxy, may send neither header here.
-  if (!version && (headers.has('Mesos-Filtered') || await isFiltered('maintenance/schedule').catch(() => false))) {
+  // Only a whole schedule has a version. The endpoint that says why can be disabled.
+  if (!version && await isFiltered('maintenance/schedule').catch(() => false)) {
     throw new Error('Part of the schedule is hidden by ACLs and would be lost. '
       + 'Ask for the permission get_maintenance_schedules')
   }
