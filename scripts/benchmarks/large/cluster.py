@@ -104,8 +104,6 @@ def quorum(target: str, secured: security.Security | None = None) -> Iterator[Qu
             cleanup.callback(master.remove)
             cleanup.callback(master.kill)
             if secured:
-                master.extra |= dict(LIBPROCESS_SSL_CA_FILE=str(secured.certificate), LIBPROCESS_SSL_VERIFY_SERVER_CERT="true",
-                                     LIBPROCESS_SSL_REQUIRE_CLIENT_CERT="true", LIBPROCESS_SSL_VERIFY_IPADD="true")
                 secured.start(master)
             else:
                 master.start()

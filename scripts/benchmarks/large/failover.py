@@ -63,7 +63,6 @@ def tls() -> Iterator[Security]:
     directory, previous = scratch("tls"), http.TLS
     try:
         secured = Security(directory)
-        secured.client.load_cert_chain(secured.certificate, secured.key)
         http.TLS = secured.client
         yield secured
     finally:

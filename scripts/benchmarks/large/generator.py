@@ -137,7 +137,7 @@ def generator(size: Size, secured: security.Security | None = None, **overrides:
     config = dict(seed=random.getrandbits(63), agents=size.agents, agents_per_address=size.agents_per_address, tasks_per_agent=TASKS_PER_AGENT,
                   frameworks=[workload.framework(number, security.FRAMEWORK if secured else None) for number in range(size.frameworks)])
     if secured:
-        config["security"] = dict(certificate=str(secured.certificate), key=str(secured.key), principal=security.AGENT, secret=security.SECRET)
+        config["security"] = dict(certificate=str(secured.ca), key=f"{secured.ca}.key", principal=security.AGENT, secret=security.SECRET)
     with subprocess.Popen([program()], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         try:
             started = Generator(process, size)

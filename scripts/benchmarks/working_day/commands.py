@@ -36,4 +36,4 @@ def day() -> int:
 
 def day_secure() -> int:
     workload = Workload(AGENTS, (rows.CONNECT, *rows.ALL_ROWS), secure=True)
-    return compare_with_upstream("With TLS, authentication and ACLs", workload)
+    return compare_with_upstream("With mutual TLS, authentication and ACLs", workload)

@@ -2,6 +2,7 @@
 import asyncio
 import collections
 import re
+import socket
 import ssl
 from collections.abc import AsyncIterator, Callable, Coroutine
 from typing import Any, NamedTuple
@@ -68,13 +69,14 @@ class Link(asyncio.Protocol):
 class Network:
     """Owns all sockets and background jobs of one run."""
 
-    def __init__(self, master_port: int, client_tls: ssl.SSLContext | None, server_tls: ssl.SSLContext | None) -> None:
+    def __init__(self, master_port: int, client_tls: ssl.SSLContext | None,
+                 server_tls: Callable[[str], ssl.SSLContext] | None) -> None:
+        """`server_tls` gives the context for a local IP address."""
         self.master_port, self.client_tls, self.server_tls = master_port, client_tls, server_tls
         self.traffic = Traffic()
         self.receivers: dict[str, Callable[[Message], None]] = {}  # by the IP address that the master connects to
         self.failure: BaseException | None = None
         self.jobs: list[asyncio.Task[None]] = []
-        self.servers: list[asyncio.Server] = []
         self.writers: set[asyncio.StreamWriter] = set()
         self.links: list[Link] = []
 
@@ -100,12 +102,29 @@ class Network:
 
     async def listen(self) -> int:
         """Opens a port for all `receivers`. Sharing it saves a descriptor per agent; the master still connects to each IP address."""
-        def accepted(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            self.writers.add(writer)
-            if receiver := self.receivers.get(writer.get_extra_info("sockname")[0]):
-                self.spawn(self._receive(reader, writer, receiver))
-        self.servers.append(await asyncio.start_server(accepted, "0.0.0.0", 0, ssl=self.server_tls, backlog=128))
-        return self.servers[-1].sockets[0].getsockname()[1]
+        listener = socket.create_server(("0.0.0.0", 0), backlog=128)
+        listener.setblocking(False)
+        self.spawn(self._accept(listener))
+        return int(listener.getsockname()[1])
+
+    async def _accept(self, listener: socket.socket) -> None:
+        with listener:
+            while True:
+                connection, _ = await asyncio.get_running_loop().sock_accept(listener)
+                self.spawn(self._serve(connection))
+
+    async def _serve(self, connection: socket.socket) -> None:
+        """The certificate depends on the address, which `asyncio.start_server` does not allow."""
+        loop, ip = asyncio.get_running_loop(), connection.getsockname()[0]
+        reader = asyncio.StreamReader()
+        transport, protocol = await loop.connect_accepted_socket(
+            lambda: asyncio.StreamReaderProtocol(reader), connection,
+            ssl=self.server_tls(ip) if self.server_tls else None)
+
+        writer = asyncio.StreamWriter(transport, protocol, reader, loop)
+        self.writers.add(writer)
+        if receiver := self.receivers.get(ip):
+            await self._receive(reader, writer, receiver)
 
     async def _receive(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, receiver: Callable[[Message], None]) -> None:
         while True:
@@ -130,8 +149,6 @@ class Network:
     def close(self) -> None:
         for job in self.jobs:
             job.cancel()
-        for server in self.servers:
-            server.close()
         for writer in self.writers:
             writer.transport.abort()
         for link in self.links:

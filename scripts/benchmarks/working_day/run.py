@@ -192,7 +192,7 @@ def run_day(kind: type[Master], workload: Workload) -> Result:
         if workload.secure:
             secured = security.Security(master.directory)
             secured.start(master)
-            network = Network(master.port, secured.client, secured.server)
+            network = Network(master.port, secured.client, security.server_context)
         else:
             master.start()
             network = Network(master.port, None, None)

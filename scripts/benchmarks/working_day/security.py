@@ -4,21 +4,17 @@ import base64
 import functools
 import json
 import pathlib
-import shutil
 import ssl
-import subprocess
-import tempfile
 
 from harness import http, zookeeper
 from harness.cluster import CACHE, OracleMaster, OurMaster
 
-from . import tls_report
+from . import certificates, tls_report
 from .workload import Json
 
 AGENT, FRAMEWORK, VIEWER = "agent", "services", "viewer"  # principals
 SECRET = "benchmark"
 
-KEY_TYPE = "rsa:2048"
 PROTOCOL = "TLSv1.2"  # the default of both masters, and the newest that OpenSSL 1.0 has
 CIPHER = "ECDHE-RSA-AES128-GCM-SHA256"
 # For connections to the load generator's agents, which have no RSA key.
@@ -41,20 +37,6 @@ def acls() -> Json:
     return {"permissive": False, **allowed}
 
 
-@functools.cache
-def key_and_certificate() -> tuple[bytes, bytes]:
-    """All sides and rounds use the same pair."""
-    assert shutil.which("openssl"), "openssl is not installed"
-
-    with tempfile.TemporaryDirectory() as directory:
-        key = pathlib.Path(directory, "key.pem")
-        command = ["openssl", "req", "-x509", "-newkey", KEY_TYPE, "-nodes", "-days", "1",
-                   "-subj", "/CN=localhost", "-keyout", str(key),
-                   "-addext", "subjectAltName=DNS:localhost,IP:127.0.0.1"]
-        certificate = subprocess.run(command, check=True, capture_output=True).stdout
-        return key.read_bytes(), certificate
-
-
 def start_upstream(master: OracleMaster) -> None:
     assert (UPSTREAM_OPENSSL / "complete").exists(), f"1.11.0 needs OpenSSL in {UPSTREAM_OPENSSL}"
     master.extra["LD_LIBRARY_PATH"] = str(UPSTREAM_OPENSSL)
@@ -73,23 +55,34 @@ def print_once(line: str) -> None:
     print(line, flush=True)
 
 
+@functools.cache
+def context(certificate: pathlib.Path, purpose: ssl.Purpose) -> ssl.SSLContext:
+    """Presents this certificate, and verifies the master's."""
+    made = ssl.create_default_context(purpose, cafile=certificates.directory() / "ca")
+    made.verify_mode = ssl.CERT_REQUIRED
+    made.load_cert_chain(certificate, certificates.directory() / "local.key")
+
+    # Otherwise the host's OpenSSL configuration picks the curve, and P-384 costs several times as much.
+    made.set_ecdh_curve(CURVE)
+    return made
+
+
+def server_context(ip: str) -> ssl.SSLContext:
+    return context(certificates.for_address(ip), ssl.Purpose.CLIENT_AUTH)
+
+
 class Security:
-    """Writes a self-signed certificate, which all parties use, and the credentials into a master's directory."""
+    """Mutual TLS with certificates of one CA. Writes the credentials into a master's directory."""
 
     def __init__(self, directory: pathlib.Path) -> None:
-        self.key, self.certificate, self.credentials = directory / "key.pem", directory / "cert.pem", directory / "credentials.json"
-        for file, content in zip((self.key, self.certificate), key_and_certificate(), strict=True):
-            file.touch(0o600)
-            file.write_bytes(content)
+        self.ca, self.certificate, self.key = (
+            certificates.directory() / name for name in ("ca", "local", "local.key"))
+        self.client = context(self.certificate, ssl.Purpose.SERVER_AUTH)
 
+        self.credentials = directory / "credentials.json"
         self.credentials.touch(0o600)
         self.credentials.write_text(json.dumps({"credentials": [{"principal": name, "secret": SECRET} for name in (AGENT, FRAMEWORK, VIEWER)]}))
-        self.client = ssl.create_default_context(cafile=self.certificate)
-        self.server = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-        self.server.load_cert_chain(self.certificate, self.key)
-        # Otherwise the host's OpenSSL configuration picks the curve, and P-384 makes a handshake several times as costly.
-        for context in (self.client, self.server):
-            context.set_ecdh_curve(CURVE)
+
         # The default buffer of 256 KB per connection would take 1 GB with 2,000 agents.
         asyncio.sslproto.SSLProtocol.max_size = 32 * 1024
 
@@ -98,6 +91,9 @@ class Security:
                              authenticate_http_readonly="true", authenticate_http_frameworks="true", http_framework_authenticators="basic")
         master.extra |= dict(LIBPROCESS_SSL_ENABLED="true", LIBPROCESS_SSL_KEY_FILE=str(self.key), LIBPROCESS_SSL_CERT_FILE=str(self.certificate),
                              LIBPROCESS_SSL_HOSTNAME_VALIDATION_SCHEME="openssl")
+        master.extra |= dict(LIBPROCESS_SSL_CA_FILE=str(self.ca), LIBPROCESS_SSL_VERIFY_IPADD="true",
+                             LIBPROCESS_SSL_VERIFY_SERVER_CERT="true",
+                             LIBPROCESS_SSL_REQUIRE_CLIENT_CERT="true")
         master.extra |= dict(LIBPROCESS_SSL_CIPHERS=f"{CIPHER}:{ECDSA_CIPHER}",
                              LIBPROCESS_SSL_ECDH_CURVES=CURVE)
 
@@ -115,8 +111,8 @@ class Security:
     def _report(self, master: OracleMaster | OurMaster) -> None:
         """Prints the master's TLS parameters, and fails unless they are those of all sides."""
         name = "1.11.0" if isinstance(master, OracleMaster) else master.program
-        found = tls_report.negotiated(master, self.certificate, self.key)
+        found = tls_report.negotiated(master, self.ca, self.certificate, self.key)
         assert found == (PROTOCOL, CIPHER, CURVE), f"{name} negotiated {', '.join(found)}"
 
         library = tls_report.loaded_openssl(master.process.pid, master.extra.get("LD_LIBRARY_PATH"))
-        print_once(f"{name}: {', '.join(found)}, key {KEY_TYPE}; {library}")
+        print_once(f"{name}: {', '.join(found)}, key {certificates.KEY_TYPE}; {library}")

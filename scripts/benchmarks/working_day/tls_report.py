@@ -11,10 +11,11 @@ VERSION_TEXT = re.compile(rb"OpenSSL (\d+\.\d+\.\d+[\w-]*) +\d+ \w{3} \d{4}")
 PROVIDER_VERSION = re.compile(rb"(?<=\0)[3-9]\.\d+\.\d+(?=\0)")
 
 
-def negotiated(master: Daemon, certificate: pathlib.Path, key: pathlib.Path) -> tuple[str, ...]:
+def negotiated(master: Daemon, ca: pathlib.Path, certificate: pathlib.Path,
+               key: pathlib.Path) -> tuple[str, ...]:
     """The protocol, cipher and curve that a client gets if it leaves the choice to the master."""
     command = ["openssl", "s_client", "-connect", master.address, "-verify_return_error",
-               "-CAfile", str(certificate), "-cert", str(certificate), "-key", str(key)]
+               "-CAfile", str(ca), "-cert", str(certificate), "-key", str(key)]
     client = subprocess.run(command, input="", capture_output=True, text=True, timeout=60)
 
     found = [re.findall(line, client.stdout) for line in HANDSHAKE_LINES]
