@@ -10,9 +10,9 @@ from harness.cluster import Daemon, scratch
 from harness.module_agent import Node
 from harness.plugins import modules, stubs
 
+from .limits import MAX_AGENT_HOOK_MS
 from .sides import verdict
 
-LIMIT_MS = 1.0
 # The test plug-in would record every call in a file.
 PROGRAM = """
 import concurrent.futures, os, grpc
@@ -67,4 +67,4 @@ def agent_hook() -> int:
         shutil.rmtree(directory, ignore_errors=True)
     median = statistics.median(times)
     print(f"\na label decorator in Python ({len(times)} launches): median {median:.2f} ms, fastest {min(times):.2f} ms")
-    return verdict([f"the hook adds more than {LIMIT_MS} ms"] if median > LIMIT_MS else [])
+    return verdict([f"the hook adds more than {MAX_AGENT_HOOK_MS} ms"] if median > MAX_AGENT_HOOK_MS else [])

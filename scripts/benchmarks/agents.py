@@ -12,6 +12,7 @@ from harness.peer import Peer
 from harness.pid_scheduler import PidScheduler
 from harness.sim_agent import CAPABILITIES
 
+from . import limits
 from .large.small_tasks import register, small_tasks
 from .masters import MASTERS, cpu, running
 
@@ -39,7 +40,7 @@ def registry():
         upstream, ours = (statistics.median(took) for _, took in results)
         worst = max(worst, ours / upstream)
         print(f"  ratio ours/upstream    {ours / upstream:16.3f}")
-    return 0 if worst <= 1 else 1
+    return 0 if worst * limits.MIN_REGISTRY_RATIO <= 1 else 1
 
 
 def admit(master, peer, name, seconds=60):

@@ -12,7 +12,7 @@ from harness.load import payloads
 from harness.load.clients import HttpScheduler
 from harness.load.fleet import Fleet
 
-from . import sides
+from . import limits, sides
 from .comparison import compare
 from .large.figures import Figures
 from .masters import AGENTS, cpu, running
@@ -28,8 +28,7 @@ MIN_SECONDS = 5
 ROUND = "CPU time of a round, ms"
 KILL = "KILL, 99th percentile, ms"
 KILL_WHILE_OFFERING = "KILL while all agents are offered and declined, 99th percentile, ms"
-MIN_RATIOS = {ROUND: 20, KILL: 1, KILL_WHILE_OFFERING: 1}
-MAX_KILL_MS = 50
+MIN_RATIOS = {ROUND: limits.MIN_ROUND_RATIO, KILL: None, KILL_WHILE_OFFERING: None}
 
 
 def allocation() -> int:
@@ -39,7 +38,7 @@ def allocation() -> int:
 
     misses = compared.missed_ratios()
     for row in (KILL, KILL_WHILE_OFFERING):
-        misses += compared.missed_maximum(row, MAX_KILL_MS)
+        misses += compared.missed_maximum(row, limits.MAX_KILL_MS)
 
     return sides.verdict(misses)
 

@@ -1,5 +1,6 @@
 """Measures the selected masters in turn, prints their ratios, and checks those against 1.11.0."""
 import functools
+import itertools
 import math
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
@@ -13,7 +14,7 @@ from .working_day.tables import print_table
 @dataclass
 class Comparison:
     results: dict[str, Rounds]  # by side
-    min_ratios: Mapping[str, float]
+    min_ratios: Mapping[str, float | None]
     rates: Collection[str]
 
     def ratio(self, row: str, other: str, judged: str) -> float:
@@ -24,6 +25,13 @@ class Comparison:
 
         return median(self.results[dividend], row) / median(self.results[divisor], row)
 
+    def ratio_cell(self, row: str, other: str, build: str) -> str:
+        if row not in self.min_ratios:
+            return ""
+
+        ratio = self.ratio(row, other, build)
+        return f"{ratio:.2f}" + (" (worse)" if ratio < 1 and other == sides.UPSTREAM else "")
+
     def print(self, title: str) -> None:
         rows = list(next(iter(self.results.values()))[0])
         columns = {"": rows}
@@ -31,15 +39,15 @@ class Comparison:
             columns[sides.name(side)] = [cell(rounds, row) for row in rows]
 
         judged = sides.judged()
-        for other in self.results:
-            if judged and other != judged:
-                ratios = {row: f"{self.ratio(row, other, judged):.2f}" for row in self.min_ratios}
-                columns[f"Ratio to {sides.name(other)}"] = [ratios.get(row, "") for row in rows]
+        for build, other in itertools.permutations(self.results, 2):
+            if build == judged or other == sides.UPSTREAM:
+                heading = f"Ratio of {sides.name(build)} to {sides.name(other)}"
+                columns[heading] = [self.ratio_cell(row, other, build) for row in rows]
 
         runs = f"median of {ROUNDS} runs" if ROUNDS > 1 else "one run"
         print_table(f"{title} ({runs})", list(columns), list(zip(*columns.values(), strict=True)))
         if len(self.results) > 1:
-            print(f"\nA ratio above 1 means that {judged} is better.")
+            print("\nA ratio above 1 means that the first of its two masters is better.")
         if sides.UPSTREAM not in self.results:
             print("\nThe limits that refer to 1.11.0 were not checked.")
 
@@ -50,7 +58,14 @@ class Comparison:
 
         return [f"{row}: the ratio to 1.11.0 is {ratio:.3f}, and must be at least {limit}"
                 for row, limit in self.min_ratios.items()
-                if (ratio := self.ratio(row, sides.UPSTREAM, judged)) < limit]
+                if limit and (ratio := self.ratio(row, sides.UPSTREAM, judged)) < limit]
+
+    def missed_minimum(self, row: str, limit: float) -> list[str]:
+        judged = sides.judged()
+        if judged and (value := median(self.results[judged], row)) < limit:
+            return [f"{row}: {value:.1f} is below {limit}"]
+
+        return []
 
     def missed_maximum(self, row: str, limit: float) -> list[str]:
         judged = sides.judged()
@@ -60,9 +75,12 @@ class Comparison:
         return []
 
 
-def compare(title: str, measure: Callable[[str], Figures], min_ratios: Mapping[str, float],
-            rates: Collection[str] = ()) -> Comparison:
-    """`min_ratios` has the compared rows with their limits. Less is better, except in `rates`."""
+def compare(title: str, measure: Callable[[str], Figures],
+            min_ratios: Mapping[str, float | None], rates: Collection[str] = ()) -> Comparison:
+    """`min_ratios` has the compared rows with their limits, if any.
+
+    Less is better, except in `rates`.
+    """
     results = repeat({side: functools.partial(measure, side) for side in sides.selected()})
 
     comparison = Comparison(results, min_ratios, rates)

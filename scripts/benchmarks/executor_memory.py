@@ -13,12 +13,13 @@ from harness import messages as wire
 from harness.cluster import BIN_DIR, plain_environment, scratch
 from harness.peer import Peer
 
+from . import limits
 from .sides import verdict
 from .working_day.tables import print_table
 
 ALONE = "Alone"
 SHARED = "Beside two others"
-MAX_PRIVATE_MB = {ALONE: 5.2, SHARED: 1.0}
+MAX_PRIVATE_MB = {ALONE: limits.MAX_EXECUTOR_ALONE_MB, SHARED: limits.MAX_EXECUTOR_SHARED_MB}
 IDS = dict(framework_id={"value": "F"}, slave_id={"value": "S0"})
 
 

@@ -15,9 +15,9 @@ from harness.sim_agent import SimAgent
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, NO_FILTER, task
 
+from .limits import MAX_MASTER_HOOK_MS
 from .sides import verdict
 
-LIMIT_MS = 1.0
 LAUNCHES = int(os.environ.get("BENCH_LAUNCHES", "200"))
 # Not the test plug-in, which records every call in a file.
 PROGRAM = """
@@ -99,4 +99,4 @@ def hook() -> int:
     print(f"\nan ACCEPT with one task, until its response ({LAUNCHES} launches)\n{'median':>47}{'fastest':>11}")
     for what, figures in (("without hooks", without), ("with a label decorator in Python", hooked), ("the hook adds", added)):
         print(f"  {what:34}" + "".join(f"{figure:8.2f} ms" for figure in figures))
-    return verdict([f"the hook adds more than {LIMIT_MS} ms"] if added[0] > LIMIT_MS else [])
+    return verdict([f"the hook adds more than {MAX_MASTER_HOOK_MS} ms"] if added[0] > MAX_MASTER_HOOK_MS else [])

@@ -11,7 +11,7 @@ from harness.load.fleet import Fleet
 from harness.peer import Peer
 from harness.waiting import eventually
 
-from . import sides
+from . import limits, sides
 from .comparison import compare
 from .large.cluster import metrics
 from .large.figures import Figures
@@ -24,7 +24,6 @@ TORN_DOWN = [f"small{number}" for number in range(50)]
 OTHERS = ["other1", "other2"]
 BATCH = 1000  # of agents that register at once
 SETTLE_SECONDS = 0.05  # for work that the master does after its response
-MAX_GROWTH = 30  # percent, which allows for noise
 
 COSTS = [f"CPU time with {size:,} unreachable agents, ms" for size in SIZES]
 GROWTH = "Growth, %"
@@ -107,6 +106,9 @@ def measure(side: str) -> Figures:
 def teardown() -> int:
     assert AGENTS >= 10, "BENCH_AGENTS must be at least 10"
 
-    compared = compare("TEARDOWN of a small framework", measure, dict.fromkeys(COSTS, 1))
+    min_ratios = dict.fromkeys(COSTS, limits.MIN_TEARDOWN_RATIO)
+    compared = compare("TEARDOWN of a small framework", measure, min_ratios)
     print(METHOD)
-    return sides.verdict(compared.missed_ratios() + compared.missed_maximum(GROWTH, MAX_GROWTH))
+
+    growth = compared.missed_maximum(GROWTH, limits.MAX_TEARDOWN_GROWTH_PERCENT)
+    return sides.verdict(compared.missed_ratios() + growth)

@@ -7,9 +7,9 @@ from harness import browser, http
 from harness.cluster import Daemon, OurMaster
 
 from .large.small_tasks import register, small_tasks
+from .limits import MAX_PAGE_SECONDS
 from .masters import AGENTS, ROUNDS, TASKS, cpu, running
 
-LIMIT_SECONDS = 3.0
 # Name: the address with the fields of a task, and the element that shows that the data has arrived.
 PAGES = {
     "cluster": ("", "#table-tasks tbody tr"),
@@ -64,5 +64,5 @@ def webui() -> int:
             rounds = [load(master, name) for _ in range(ROUNDS)]
             slowest = max(slowest, *(seconds for seconds, _, _ in rounds))
             print(f"  {name:20}" + "".join("{:8.2f} ({:.2f} + {:.2f})".format(*one) for one in rounds), flush=True)
-    print(f"  slowest: {slowest:.2f} s (limit {LIMIT_SECONDS:.0f} s)")
-    return 0 if slowest <= LIMIT_SECONDS else 1
+    print(f"  slowest: {slowest:.2f} s (limit {MAX_PAGE_SECONDS:.0f} s)")
+    return 0 if slowest <= MAX_PAGE_SECONDS else 1

@@ -10,6 +10,7 @@ import time
 from harness import cgroups, images, namespaces
 from harness.cluster import REPOSITORY, scratch
 
+from .. import limits
 from ..large.figures import Rounds, cell, figure, median
 from ..masters import ROUNDS
 from ..working_day.tables import print_table
@@ -29,17 +30,17 @@ GROUPS = {
 }
 #: A row, the side that our figure is divided by, and the limit.
 LIMITS = [
-    (rows.WARM, "upstream", 0.4),
-    (rows.WARM, "docker", 0.5),
-    (rows.COLD, "upstream", 0.75),
-    (pulls.BUSY_LARGE, "upstream", 1.0),
-    (pulls.BUSY_TINY, "upstream", 1.0),
-    (pulls.FAILED, None, pulls.ATTEMPTS - 1),
-    (pulls.TRANSFERRED, None, 1.1),
-    (neighbors.OWN_GROWTH, None, 1.5),
-    (rows.CHECK_RATIO, None, 3),
-    (sandboxes.MORE_CPU, None, 1000),
-    (sandboxes.MORE_HEAP, None, 40),
+    (rows.WARM, "upstream", limits.MAX_WARM_START_TO_UPSTREAM),
+    (rows.WARM, "docker", limits.MAX_WARM_START_TO_DOCKER),
+    (rows.COLD, "upstream", limits.MAX_COLD_START_TO_UPSTREAM),
+    (pulls.BUSY_LARGE, "upstream", limits.MAX_BUSY_LARGE_START_TO_UPSTREAM),
+    (pulls.BUSY_TINY, "upstream", limits.MAX_BUSY_TINY_START_TO_UPSTREAM),
+    (pulls.FAILED, None, pulls.ATTEMPTS - 1),  # no limit of speed: one launch must succeed
+    (pulls.TRANSFERRED, None, limits.MAX_TRANSFERRED_IMAGES),
+    (neighbors.OWN_GROWTH, None, limits.MAX_NEIGHBORS_GROWTH),
+    (rows.CHECK_RATIO, None, limits.MAX_HTTP_TO_TCP_CHECK),
+    (sandboxes.MORE_CPU, None, limits.MAX_SANDBOXES_CPU_MS),
+    (sandboxes.MORE_HEAP, None, limits.MAX_SANDBOXES_HEAP_MB),
 ]
 
 

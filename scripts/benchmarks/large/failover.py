@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from harness import http
 from harness.cluster import Daemon, scratch
 
-from .. import sides
+from .. import limits, sides
 from ..comparison import compare
 from ..masters import cpu
 from ..working_day.security import ECDSA_CIPHER, Security
@@ -17,7 +17,7 @@ from .generator import Generator, Size, generator
 SECONDS = "Until the last agent is reregistered, s"
 MASTER_CPU = "CPU time of the successor, s"
 MEMORY = "Peak memory of the successor, MB"
-MIN_RATIOS = dict.fromkeys((SECONDS, MASTER_CPU, MEMORY), 1)
+ROWS = {"seconds": SECONDS, "cpu": MASTER_CPU, "memory": MEMORY}  # by their names in `limits`
 METHOD = """
 Three masters with a replicated log on disk; the leader is killed. The clock starts when ZooKeeper expires its session. The time includes
 the recovery of the log and the registry, new connections, and the agents' default backoff: the first attempt comes after up to 1 s, and
@@ -72,7 +72,8 @@ def tls() -> Iterator[Security]:
 
 def failover() -> int:
     size = Size.from_environment(default_frameworks=1)
-    compared = compare(f"Failover of {size}", lambda side: measure(side, size), MIN_RATIOS)
+    min_ratios = {ROWS[name]: limit for name, limit in limits.MIN_FAILOVER_RATIOS.items()}
+    compared = compare(f"Failover of {size}", lambda side: measure(side, size), min_ratios)
 
     print(METHOD)
     return sides.verdict(compared.missed_ratios())
@@ -80,9 +81,10 @@ def failover() -> int:
 
 def failover_secure() -> int:
     size = Size.from_environment(default_frameworks=1)
+    min_ratios = {ROWS[name]: limit for name, limit in limits.MIN_SECURED_FAILOVER_RATIOS.items()}
     with tls() as secured:
         compared = compare(f"Failover with TLS, CRAM-MD5 and ACLs of {size}",
-                           lambda side: measure(side, size, secured), MIN_RATIOS)
+                           lambda side: measure(side, size, secured), min_ratios)
 
     print(METHOD)
     print("Certificates are verified in both directions. The agents have a P-256 key, so the")

@@ -8,13 +8,13 @@ from collections.abc import Iterator
 
 from harness.cluster import Daemon
 
+from .. import limits, sides
 from ..masters import cpu, settled
 from ..working_day.workload import IDLE_SECONDS, OFFER_CYCLES
 from .cluster import descriptors, single_master, verify, wait_until_drained
 from .figures import Figures, median, print_figures, repeat
 from .generator import IN_FLIGHT, Generator, Size, generator
 
-MOST_GROWTH = 30  # percent
 SETTLE_SECONDS = 0.5  # after each step, for work that the master does after its last message
 IDLE_PERIODS = 5
 
@@ -24,6 +24,9 @@ IDLE = f"{IDLE_SECONDS} idle seconds (median of {IDLE_PERIODS}), us per agent"
 OFFER = "Offer and decline, us per agent"
 RECONCILIATION = "Reconciliation, us per task"
 LAUNCH = "From ACCEPT to the last acknowledgement, us per task"
+#: By their names in `limits`.
+ROWS = {"registration": REGISTRATION, "memory": MEMORY, "idle": IDLE, "offer": OFFER,
+        "reconciliation": RECONCILIATION, "launch": LAUNCH}
 METHOD = """
 The master's CPU time, with the registry in memory. Agents register all at once, with one attempt each. Offers, reconciliation and
 launches are measured on a second master that sends no pings, since a longer step would contain more
@@ -97,10 +100,10 @@ def largest() -> int:
     sizes = (dataclasses.replace(large, agents=large.agents // 10), large)
     results = repeat({f"{size.agents:,} agents": functools.partial(measure, size) for size in sizes})
     few, many = results.values()
-    growth = {row: (median(many, row) / median(few, row) - 1) * 100 for row in (REGISTRATION, MEMORY, IDLE, OFFER, RECONCILIATION, LAUNCH)}
+    growth = {row: (median(many, row) / median(few, row) - 1) * 100 for row in ROWS.values()}
     percentages = {row: f"{percent:+.0f} %" for row, percent in growth.items()}
     print_figures(f"Costs with {large}, as in the smaller cluster", results, "growth", percentages)
     print(METHOD, flush=True)
-    exceeded = [row for row, percent in growth.items() if percent > MOST_GROWTH]
-    assert not exceeded, f"these costs grew by more than {MOST_GROWTH} %: {'; '.join(exceeded)}"
-    return 0
+    return sides.verdict([f"{ROWS[name]}: grew by more than {limit} %"
+                          for name, limit in limits.MAX_GROWTH_PERCENT.items()
+                          if growth[ROWS[name]] > limit])

@@ -2,7 +2,7 @@
 import os
 from collections.abc import Callable
 
-from .. import sides
+from .. import limits, sides
 from ..comparison import compare
 from ..masters import cpu
 from ..working_day.workload import Json
@@ -18,6 +18,7 @@ RATE = "Tasks per second"
 MASTER_CPU = "CPU time of the master per task, us"
 MEMORY = "Peak memory of the master, MB"
 WITHOUT_OFFER = "Time in which a launch waited for an offer, %"
+ROWS = {"rate": RATE, "cpu": MASTER_CPU, "memory": MEMORY}  # by their names in `limits`
 METHOD = f"""
 Each ACCEPT launches one task, which reports three updates. {IN_FLIGHT} tasks are in flight: the next starts when an agent gets a last
 acknowledgement. The frameworks use the v1 API in JSON, and each waits for the response to a call before it sends the next. They hold
@@ -55,8 +56,9 @@ def measure(target: str, size: Size, seconds: float) -> Figures:
 
 def saturation() -> int:
     size, seconds = Size.from_environment(default_frameworks=50), float(os.environ.get("BENCH_SECONDS", "20"))
+    min_ratios = {ROWS[name]: limit for name, limit in limits.MIN_SATURATION_RATIOS.items()}
     compared = compare(f"Launches on {size}", lambda side: measure(side, size, seconds),
-                       dict.fromkeys((RATE, MASTER_CPU, MEMORY), 1), rates=(RATE,))
+                       min_ratios, rates=(RATE,))
     print(METHOD)
 
     starved = [f"the supply of offers limited the rate of {sides.name(side)}: use more agents"

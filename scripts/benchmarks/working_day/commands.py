@@ -1,5 +1,5 @@
 """The `day` commands of scripts/bench."""
-from .. import sides
+from .. import limits, sides
 from ..comparison import compare
 from ..large.figures import Figures
 from ..masters import AGENTS
@@ -7,9 +7,6 @@ from . import workload as rows
 from .run import run_day
 from .tables import unit
 from .workload import Workload
-
-# In all other rows, the ratio must be at least 1.
-MIN_SECURED_RATIOS = {rows.REGISTER: 3, rows.IDLE: 4}
 
 
 def label(row: str) -> str:
@@ -22,8 +19,8 @@ def measure(side: str, workload: Workload) -> Figures:
 
 
 def compare_with_upstream(title: str, workload: Workload) -> int:
-    raised = MIN_SECURED_RATIOS if workload.secure else {}
-    min_ratios = {label(row): raised.get(row, 1) for row in workload.rows}
+    by_row = limits.MIN_SECURED_DAY_RATIOS if workload.secure else limits.MIN_DAY_RATIOS
+    min_ratios = {label(row): by_row[row] for row in workload.rows}
 
     compared = compare(f"{title}: the master's CPU time with {workload.agents:,} agents",
                        lambda side: measure(side, workload), min_ratios)

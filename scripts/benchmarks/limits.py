@@ -1,0 +1,79 @@
+"""Every limit of speed or memory that makes a benchmark exit with 1.
+
+A limit says "no regression": set it from the medians of a release, with room for noise. It is not
+a goal, so a row in which we are slower than 1.11.0 gets a limit below 1. A RATIO is 1.11.0's cost
+divided by ours, in the same run. `sharing` and `largest-mix` check behavior, and have none here.
+"""
+from .working_day import workload as day
+
+# day and day-secure
+MIN_DAY_RATIOS: dict[str, float] = {
+    day.REGISTER: 1,
+    day.OFFERS: 1,
+    day.RECONCILE: 1,
+    day.TASKS: 1,
+    **dict.fromkeys(day.READS, 1),
+    day.MEMORY: 1,
+    day.IDLE: 1,
+    day.TEARDOWN: 1,
+}
+MIN_SECURED_DAY_RATIOS: dict[str, float] = {
+    day.CONNECT: 1,
+    day.REGISTER: 3,
+    day.OFFERS: 1,
+    day.RECONCILE: 1,
+    day.TASKS: 1,
+    **dict.fromkeys(day.READS, 1),
+    day.MEMORY: 1,
+    day.IDLE: 4,
+    day.TEARDOWN: 1,
+}
+
+# failover, failover-secure and saturation
+MIN_FAILOVER_RATIOS: dict[str, float] = {"seconds": 1, "cpu": 1, "memory": 1}
+MIN_SECURED_FAILOVER_RATIOS: dict[str, float] = {"seconds": 1, "cpu": 1, "memory": 1}
+MIN_SATURATION_RATIOS: dict[str, float] = {"rate": 1, "cpu": 1, "memory": 1}
+
+# storm
+MIN_STORM_SHARE_PERCENT = 25
+MAX_STORM_SLOWDOWN = 2
+
+# largest: a cost in the large cluster, beyond that in the small one
+MAX_GROWTH_PERCENT = {
+    "registration": 30,
+    "memory": 30,
+    "idle": 30,
+    "offer": 30,
+    "reconciliation": 30,
+    "launch": 30,
+}
+
+# allocation. 1.11.0 answers most KILLs during its long rounds, so its percentile is no measure.
+MIN_ROUND_RATIO = 20
+MAX_KILL_MS = 50
+
+# teardown and registry
+MIN_TEARDOWN_RATIO = 1
+MAX_TEARDOWN_GROWTH_PERCENT = 30
+MIN_REGISTRY_RATIO = 1
+
+# agent-day: our time as a multiple of another side's
+MAX_WARM_START_TO_UPSTREAM = 0.4
+MAX_WARM_START_TO_DOCKER = 0.5
+MAX_COLD_START_TO_UPSTREAM = 0.75
+MAX_BUSY_LARGE_START_TO_UPSTREAM = 1.0
+MAX_BUSY_TINY_START_TO_UPSTREAM = 1.0
+
+# agent-day: ours alone
+MAX_TRANSFERRED_IMAGES = 1.1
+MAX_NEIGHBORS_GROWTH = 1.5
+MAX_HTTP_TO_TCP_CHECK = 3
+MAX_SANDBOXES_CPU_MS = 1000
+MAX_SANDBOXES_HEAP_MB = 40
+
+# executor-memory, hook, agent-hook and webui
+MAX_EXECUTOR_ALONE_MB = 5.2
+MAX_EXECUTOR_SHARED_MB = 1.0
+MAX_MASTER_HOOK_MS = 1.0
+MAX_AGENT_HOOK_MS = 1.0
+MAX_PAGE_SECONDS = 3.0
