@@ -1,16 +1,18 @@
 """The masters that a benchmark compares, and its verdict on ours.
 
-A side is `upstream`, `ours`, or a directory with another build of our `mesos-master`.
+A side is `upstream`, `ours`, `packaged`, or a directory with another build of our `mesos-master`.
 """
 import os
 import pathlib
+import platform
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from harness.cluster import ORACLE, OracleMaster, OurMaster
+from harness.cluster import ORACLE, REPOSITORY, OracleMaster, OurMaster
 
 UPSTREAM = "upstream"
 OURS = "ours"
+PACKAGED = "packaged"
 KINDS = {UPSTREAM: OracleMaster, OURS: OurMaster}
 
 
@@ -28,16 +30,23 @@ def name(side: str) -> str:
     return "1.11.0" if side == UPSTREAM else side
 
 
+def packaged_directory() -> pathlib.Path:
+    """Where `scripts/package --guided` leaves the master that it has packaged."""
+    target = REPOSITORY / os.environ.get("CARGO_TARGET_DIR", "target")
+    return target / f"guided/optimized/{platform.machine()}-unknown-linux-gnu/dist"
+
+
 def master_class(side: str, kinds: Mapping[str, Any] = KINDS) -> Any:
     if side in kinds:
         return kinds[side]
 
-    program = pathlib.Path(side).absolute() / "mesos-master"
+    directory = packaged_directory() if side == PACKAGED else pathlib.Path(side)
+    program = directory.absolute() / "mesos-master"
     return type("OtherBuild", (kinds[OURS],), {"program": program})
 
 
 def judged() -> str | None:
-    """The side to which limits and ratios refer: `ours`, or else the last directory."""
+    """The side to which limits and ratios refer: `ours`, or else the last other build."""
     builds = [side for side in selected() if side != UPSTREAM]
     if OURS in builds:
         return OURS
