@@ -32,3 +32,19 @@ def test_simulated_agents_and_frameworks_keep_the_masters_state_right(target, mo
         load.follow(master, retry=False)
         load.wait_for_agents(master)
         verify(master, slaves_active=20, tasks_running=99, tasks_finished=40)
+
+
+def test_absent_agents_register_only_when_they_are_told_to_return(target, monkeypatch):
+    monkeypatch.syspath_prepend(REPOSITORY / "scripts")
+    from benchmarks.large.cluster import single_master, verify
+    from benchmarks.large.generator import Size, generator
+
+    size = Size(agents=10, frameworks=1, agents_per_address=1)
+    with generator(size) as load, single_master(target) as master:
+        load.follow(master, absent=6)
+        load.wait(master, "the others are registered", lambda now: now["agents"]["registered"] == 4)
+        verify(master, slaves_active=4)
+
+        load.command("return")
+        load.wait_for_agents(master)
+        verify(master, slaves_active=10, tasks_running=100)

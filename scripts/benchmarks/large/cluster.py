@@ -91,7 +91,8 @@ class Quorum:
 
 
 @contextlib.contextmanager
-def quorum(target: str, secured: security.Security | None = None) -> Iterator[Quorum]:
+def quorum(target: str, secured: security.Security | None = None,
+           **flags: str) -> Iterator[Quorum]:
     assert not zookeeper.missing(), zookeeper.missing()
     with contextlib.ExitStack() as cleanup:
         server = zookeeper.ZooKeeper()
@@ -100,7 +101,7 @@ def quorum(target: str, secured: security.Security | None = None) -> Iterator[Qu
         cleanup.callback(server.remove)
         client = cleanup.enter_context(zookeeper.closing(server.start().client()))
         for count in (1, 2, 3):
-            master = kind(server.url(), dict(registry="replicated_log", quorum=2, zk_session_timeout="10secs"))
+            master = kind(server.url(), dict(registry="replicated_log", quorum=2, zk_session_timeout="10secs") | flags)
             cleanup.callback(master.remove)
             cleanup.callback(master.kill)
             if secured:

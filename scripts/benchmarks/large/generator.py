@@ -111,8 +111,9 @@ class Generator:
             time.sleep(POLL_SECONDS)
         return counters
 
-    def follow(self, master: Daemon, tasks: bool = True, retry: bool = True) -> Json:
-        return self.command("follow", master=master.address, tasks=tasks, retry=retry)
+    def follow(self, master: Daemon, tasks: bool = True, retry: bool = True,
+               absent: int = 0) -> Json:
+        return self.command("follow", master=master.address, tasks=tasks, retry=retry, absent=absent)
 
     def wait_for_agents(self, master: Daemon) -> Json:
         return self.wait(master, "all agents are registered", lambda now: now["agents"]["registered"] == self.size.agents)

@@ -102,6 +102,11 @@ impl Agent {
         self.detect(context);
     }
 
+    /// Cancels the registration that [`Agent::follow`] has planned.
+    pub fn stay_away(&mut self) {
+        (self.due, self.ping_deadline) = (None, None);
+    }
+
     fn detect(&mut self, context: &mut Context) {
         if matches!(self.phase, Phase::Registered) {
             context.counters.since_follow.registered -= 1;

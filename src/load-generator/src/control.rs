@@ -52,6 +52,8 @@ pub enum Command {
     Status,
     /// All agents detect this leader, which may be the current one, and reregister.
     Follow(Leader),
+    /// The absent agents detect the leader too.
+    Return,
     /// All schedulers leave their master and subscribe to this one.
     Subscribe {
         master: SocketAddr,
@@ -84,6 +86,9 @@ pub struct Leader {
     pub tasks: bool,
     /// Whether agents repeat an unanswered registration, as real ones do.
     pub retry: bool,
+    /// The last so many agents do nothing until [`Command::Return`].
+    #[serde(default)]
+    pub absent: usize,
 }
 
 #[derive(Serialize)]
@@ -121,7 +126,7 @@ impl AgentCounters {
 #[derive(Default, Serialize)]
 pub struct Registrations {
     pub registered: usize,
-    /// Seconds from the command to the latest agent's first SlaveReregisteredMessage.
+    /// Seconds from `Follow` or `Return` to the latest agent's first SlaveReregisteredMessage.
     pub last_registered: f64,
     pub registrations: Attempts,
     pub authentications: Attempts,

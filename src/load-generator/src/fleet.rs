@@ -138,9 +138,24 @@ impl Fleet {
         for agent in &mut self.agents {
             agent.follow(is_new, context);
         }
+        for agent in self.agents.iter_mut().rev().take(leader.absent) {
+            agent.stay_away();
+        }
         context.counters.since_follow = Default::default();
         if is_new {
             context.counters.longest_ping_interval = 0.0;
+        }
+    }
+
+    pub fn return_absent(&mut self) {
+        let context = &mut self.context;
+        let absent = context.leader.as_mut().map(|leader| &mut leader.absent);
+        let absent = absent.map_or(0, std::mem::take);
+
+        context.now = Instant::now();
+        context.followed_at = context.now;
+        for agent in self.agents.iter_mut().rev().take(absent) {
+            agent.follow(false, context);
         }
     }
 

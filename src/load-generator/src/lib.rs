@@ -95,6 +95,7 @@ fn execute(world: &Shared, command: Command) {
     match command {
         Command::Status => {}
         Command::Follow(leader) => fleet.follow(leader),
+        Command::Return => fleet.return_absent(),
         Command::Subscribe { master } => schedulers.subscribe(master, world),
         Command::Decline => schedulers.decline_all(),
         Command::Suppress => schedulers.suppress(),
