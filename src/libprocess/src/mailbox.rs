@@ -2,13 +2,14 @@
 //!
 //! A mailbox counts the bytes of what came from the network: when they exceed its capacity, the
 //! connections that bring more are not read until the process has caught up. What this node sends to
-//! itself, and link events, are never held back.
+//! itself, and link events, are never held back. A reserve lets some kinds of messages pass those
+//! connections.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 
-use tokio::sync::{Semaphore, TryAcquireError, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, mpsc};
 
 use crate::budget::Charge;
 use crate::message::Message;
@@ -30,6 +31,12 @@ const OVERHEAD: usize = 256;
 /// Bytes of network messages that may wait in a mailbox unless told otherwise.
 pub const DEFAULT_CAPACITY: usize = 128 * 1024 * 1024;
 
+/// Further room in a full mailbox.
+struct Reserve {
+    room: Arc<Semaphore>,
+    admits: fn(&Message) -> bool,
+}
+
 struct Entry {
     event: Event,
     /// Given back when the process takes the event.
@@ -49,6 +56,7 @@ pub struct Mailbox {
     /// The rest of what came together.
     next: std::vec::IntoIter<Entry>,
     room: Arc<Semaphore>,
+    reserve: Arc<OnceLock<Reserve>>,
     waiting: Arc<AtomicUsize>,
 }
 
@@ -60,6 +68,12 @@ impl Drop for Mailbox {
 }
 
 impl Mailbox {
+    /// Adds room that only the admitted messages can use once the mailbox is full, so that they do not wait
+    /// behind other connections. Only the first call has an effect.
+    pub fn add_reserve(&self, bytes: usize, admits: fn(&Message) -> bool) {
+        self.reserve.get_or_init(|| Reserve { room: Arc::new(Semaphore::new(bytes)), admits });
+    }
+
     /// The next event, or `None` after the process was terminated and everything was taken.
     pub async fn recv(&mut self) -> Option<Event> {
         std::future::poll_fn(|cx| self.poll_recv(cx)).await
@@ -127,6 +141,7 @@ impl Mailbox {
 pub(crate) struct MailboxSender {
     entries: mpsc::UnboundedSender<Entries>,
     room: Arc<Semaphore>,
+    reserve: Arc<OnceLock<Reserve>>,
     waiting: Arc<AtomicUsize>,
     capacity: usize,
 }
@@ -147,8 +162,15 @@ pub(crate) fn mailbox(capacity: usize) -> (MailboxSender, Mailbox) {
     let capacity = capacity.clamp(OVERHEAD, u32::MAX as usize);
     let room = Arc::new(Semaphore::new(capacity));
     let waiting = Arc::new(AtomicUsize::new(0));
-    let mailbox = Mailbox { entries: receiver, next: Vec::new().into_iter(), room: Arc::clone(&room), waiting: Arc::clone(&waiting) };
-    (MailboxSender { entries: sender, room, waiting, capacity }, mailbox)
+    let reserve = Arc::new(OnceLock::new());
+    let mailbox = Mailbox {
+        entries: receiver,
+        next: Vec::new().into_iter(),
+        room: Arc::clone(&room),
+        reserve: Arc::clone(&reserve),
+        waiting: Arc::clone(&waiting),
+    };
+    (MailboxSender { entries: sender, room, reserve, waiting, capacity }, mailbox)
 }
 
 impl MailboxSender {
@@ -157,6 +179,16 @@ impl MailboxSender {
     fn cost(&self, message: &Message, charge: &Charge) -> u32 {
         let cost = charge.uncovered(message.body.len()).saturating_add(message.name.len()).saturating_add(OVERHEAD);
         u32::try_from(cost.min(self.capacity)).unwrap_or(u32::MAX)
+    }
+
+    fn try_take_room(&self, message: &Message, charge: &Charge) -> Result<OwnedSemaphorePermit, TryAcquireError> {
+        let cost = self.cost(message, charge);
+        match (Arc::clone(&self.room).try_acquire_many_owned(cost), self.reserve.get()) {
+            (Err(TryAcquireError::NoPermits), Some(reserve)) if (reserve.admits)(message) => {
+                Arc::clone(&reserve.room).try_acquire_many_owned(cost)
+            }
+            (result, _) => result,
+        }
     }
 
     /// Delivers as soon as there is room.
@@ -199,7 +231,7 @@ impl Together {
             self.deliver();
             self.to = Some(to.clone());
         }
-        match Arc::clone(&to.room).try_acquire_many_owned(to.cost(&message, charge)) {
+        match to.try_take_room(&message, charge) {
             Ok(permit) => {
                 charge.room = Some(permit);
                 self.entries.push(Entry { event: Event::Message(message), charge: std::mem::take(charge) });
@@ -247,6 +279,18 @@ mod tests {
         assert!(deliver(&sender, message(600)).is_err());
         assert!(mailbox.recv().await.is_some());
         assert!(deliver(&sender, message(600)).is_ok());
+    }
+
+    #[tokio::test]
+    async fn a_reserve_is_bounded_and_takes_only_the_admitted_messages() {
+        let (sender, mut mailbox) = mailbox(1000);
+        mailbox.add_reserve(600, |message| message.body.len() == 1);
+
+        let taken = [700, 2, 1, 1, 1].map(|size| deliver(&sender, message(size)).is_ok());
+        assert_eq!(taken, [true, false, true, true, false]);
+
+        while mailbox.try_recv().is_some() {}
+        assert!([700, 1, 1].into_iter().all(|size| deliver(&sender, message(size)).is_ok()));
     }
 
     #[tokio::test]

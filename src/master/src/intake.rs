@@ -3,7 +3,7 @@
 use libprocess::http::observe::Exchange;
 use libprocess::http::{Body, Response};
 use libprocess::{Charge, Event as Arrival, Mailbox, Message, Node, Upid};
-use master_core::dispatch::Source;
+use master_core::dispatch::{Source, is_registration};
 use master_core::ids::{ObserverId, Pid, Principal};
 use master_core::{Event, IncomingMessage, Master};
 use proto::mesos::scheduler::call::Type;
@@ -49,6 +49,10 @@ impl Received {
     /// The length of its body.
     pub fn size(&self) -> usize {
         self.message.body.len()
+    }
+
+    pub(crate) fn is_registration(&self) -> bool {
+        is_registration(&self.message.name, &self.message.body)
     }
 
     /// `None`: it is no valid message for a master.
@@ -141,8 +145,13 @@ impl daemon::requests::Refusals for RefusedRequests {
     }
 }
 
+/// The registrations of a large cluster fill the mailbox. Without room of their own, status updates and
+/// drivers' calls would wait behind all of them before they reach the inbox.
+const RESERVE: usize = 8 << 20;
+
 /// Forwards what arrives in `mailbox` until the process is terminated or the loop has ended.
 pub fn forward(node: &Node, mut mailbox: Mailbox, shell: Handle, authenticator: Authenticator) {
+    mailbox.add_reserve(RESERVE, |message| !is_registration(&message.name, &message.body));
     let observed = shell.clone();
     authenticator.on_failure(move |peer, why| {
         let (pid, reason) = (pid_of(peer), format!("its authentication failed: {why}"));

@@ -185,6 +185,7 @@ impl Shell {
         match input {
             Input::Takeover(id, takeover) => self.inbox.push_takeover(id, takeover.0, arrived, takeover.1),
             Input::Cut(id) => self.inbox.cut(id),
+            input if input.is_registration() => self.inbox.push_registration(source, arrived, input),
             input => self.inbox.push(source, arrived, input),
         }
     }

@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use master_core::dispatch::{Inbox, Next, Source, Takeover};
+use master_core::dispatch::{Inbox, Next, Source, Takeover, is_registration};
 use master_core::ids::FrameworkId;
 use master_core::state::Leadership;
 use master_core::{Config, Effect, Event, IncomingMessage, Instant, Now, WallTime};
@@ -21,6 +21,9 @@ use crate::{Tracing, checks, sharing};
 /// The longest time that most inputs take, even in a slow core.
 const USUAL_COST: u64 = 50 * MICROSECOND;
 
+/// One waiting agent counts as a storm of registrations, so that other inputs overtake it.
+const STORM_SIZE: usize = 1;
+
 pub enum Input {
     Event(Event),
     /// A call that changes nothing and takes this long.
@@ -30,6 +33,11 @@ pub enum Input {
 }
 
 impl Input {
+    fn is_registration(&self) -> bool {
+        matches!(self, Self::Event(Event::Message { message, .. })
+            if is_registration(message.name(), &message.encode_to_vec()))
+    }
+
     fn resubscribed_framework(&self) -> Option<FrameworkId> {
         match self {
             Self::Event(Event::SchedulerCall {
@@ -127,6 +135,10 @@ impl World {
         let CoreLoop {
             inbox, takeovers, ..
         } = &mut host.core_loop;
+        if input.is_registration() {
+            inbox.set_storm_size(STORM_SIZE);
+            return inbox.push_registration(source, now, input);
+        }
         let Some((core, framework)) = host.core.as_ref().zip(input.resubscribed_framework()) else {
             return inbox.push(source, now, input);
         };

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::Inbox;
+use super::storm::Turn;
 use crate::effect::Effect;
 use crate::master::Master;
 use crate::time::{Instant, Now};
@@ -46,7 +47,9 @@ impl Master {
         let end = began + MAX_TIME;
         let oldest = inbox.oldest().map_or(began, |arrived| arrived.min(began));
         let may_allocate = self.pacing.allows_slice(began, inbox.is_ready());
-        let takes_inputs = inbox.is_ready() && !(may_allocate && self.is_allocation_due());
+        inbox.follows = !self.state.is_leading();
+        let turn = inbox.begin_batch(began, may_allocate && self.is_allocation_due());
+        let takes_inputs = inbox.is_ready() && turn != Turn::Allocation;
         let mut next = Next::EndBatch;
         if takes_inputs {
             self.pacing.record_inputs();

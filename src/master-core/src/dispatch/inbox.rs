@@ -1,7 +1,8 @@
 //! The inputs that wait for the core.
 //!
-//! They are handled in order of arrival, with three exceptions. The leader's own inputs come first. A source that has used its time
+//! They are handled in order of arrival, with four exceptions. The leader's own inputs come first. A source that has used its time
 //! slice moves behind everything that is waiting, so that a flood delays only its sender. A source that is held is passed over.
+//! During a [storm](super::storm) of registrations, other sources may overtake it.
 //! The inputs of one source always stay in order, and [`super::takeover`] orders those of a framework that changes its source.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -9,6 +10,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::storm::{STORM, Share, Turn};
 use super::takeover::Queued;
 use crate::ids::Pid;
 use crate::state::Framework;
@@ -49,6 +51,8 @@ struct Queue<T> {
     /// Earlier waiting is not the master's delay, because the source was held.
     released: Instant,
     used: Duration,
+    /// The number of its last input that is not part of a registration.
+    last_other: u64,
 }
 
 impl<T> Queue<T> {
@@ -56,6 +60,11 @@ impl<T> Queue<T> {
     fn head(&self) -> Option<(u64, Instant)> {
         let (number, arrived, _) = self.inputs.front()?;
         Some((self.place.max(*number), self.released.max(*arrived)))
+    }
+
+    fn may_overtake(&self) -> bool {
+        let first = self.inputs.front();
+        first.is_some_and(|(number, ..)| *number <= self.last_other)
     }
 
     fn is_held(&self, from: Option<&u64>) -> bool {
@@ -72,6 +81,11 @@ pub struct Inbox<T> {
     queues: BTreeMap<Source, Queue<T>>,
     /// The sources that have inputs and are not held, by place.
     line: BTreeMap<u64, Source>,
+    /// The places of those that have more than registrations.
+    overtakers: BTreeSet<u64>,
+    /// So many sources with only registrations are a storm.
+    storm_size: usize,
+    share: Share,
     /// The heads of the same sources, by age.
     ages: BTreeSet<(Instant, u64)>,
     /// Each with the number from which its inputs are held.
@@ -89,6 +103,9 @@ impl<T> Default for Inbox<T> {
             own: VecDeque::new(),
             queues: BTreeMap::new(),
             line: BTreeMap::new(),
+            overtakers: BTreeSet::new(),
+            storm_size: STORM,
+            share: Share::default(),
             ages: BTreeSet::new(),
             held: BTreeMap::new(),
             takeovers: BTreeMap::new(),
@@ -100,15 +117,34 @@ impl<T> Default for Inbox<T> {
 }
 
 impl<T> Inbox<T> {
+    /// For a simulated cluster, which is too small for a real storm.
+    pub fn set_storm_size(&mut self, agents: usize) {
+        self.storm_size = agents;
+    }
+
     /// Adds an input that arrived at this time.
     pub fn push(&mut self, source: Source, arrived: Instant, input: T) {
+        self.add(source, arrived, input, false);
+    }
+
+    /// Like [`Inbox::push`], for a [part of a registration](super::is_registration).
+    pub fn push_registration(&mut self, source: Source, arrived: Instant, input: T) {
+        self.add(source, arrived, input, true);
+    }
+
+    fn add(&mut self, source: Source, arrived: Instant, input: T, is_registration: bool) {
         self.len += 1;
         if source == Source::Master {
             return self.own.push_back((self.next_number, arrived, input));
         }
         self.next_number += 1;
         let entry = (self.next_number, arrived, input);
+        let last_other = if is_registration { 0 } else { self.next_number };
         if let Some(queue) = self.queues.get_mut(&source) {
+            queue.last_other = queue.last_other.max(last_other);
+            if !is_registration && !queue.is_held(self.held.get(&source)) {
+                self.overtakers.extend(queue.head().map(|(place, _)| place));
+            }
             return queue.inputs.push_back(entry);
         }
         let queue = Queue {
@@ -116,6 +152,7 @@ impl<T> Inbox<T> {
             place: 0,
             released: Instant(0),
             used: Duration::ZERO,
+            last_other,
         };
         self.line_up(source, queue);
     }
@@ -193,6 +230,19 @@ impl<T> Inbox<T> {
             .any(|(number, ..)| number <= last)
     }
 
+    /// Decides what the batch does.
+    pub(super) fn begin_batch(&mut self, now: Instant, wants_slice: bool) -> Turn {
+        let registering = self.line.len() - self.overtakers.len();
+        if self.follows || registering < self.storm_size {
+            self.share.begin(wants_slice);
+        } else {
+            let others_wait = !self.overtakers.is_empty();
+            self.share.begin_in_storm(now, wants_slice, others_wait);
+        }
+
+        self.share.turn()
+    }
+
     /// Passes the next input to `handle`, which returns how long it took. Returns false if there is none.
     pub(super) fn handle_next(&mut self, handle: impl FnOnce(T) -> Duration) -> bool {
         let waits = self.follows && self.has_input_before_own();
@@ -201,9 +251,11 @@ impl<T> Inbox<T> {
             handle(input);
             return true;
         }
-        let first = self.line.first_key_value();
-        let Some((source, mut queue)) =
-            first.and_then(|(_, source)| self.queues.remove_entry(source))
+        let first = match self.share.turn() {
+            Turn::Overtaking => self.overtakers.first().and_then(|at| self.line.get(at)),
+            Turn::InOrder | Turn::Allocation => self.line.values().next(),
+        };
+        let Some((source, mut queue)) = first.and_then(|source| self.queues.remove_entry(source))
         else {
             return false;
         };
@@ -227,12 +279,16 @@ impl<T> Inbox<T> {
         if !queue.is_held(self.held.get(&source)) {
             self.line.insert(place, source.clone());
             self.ages.insert((since, place));
+            if queue.may_overtake() {
+                self.overtakers.insert(place);
+            }
         }
         self.queues.insert(source, queue);
     }
 
     fn leave_line(&mut self, (place, since): (u64, Instant)) {
         self.line.remove(&place);
+        self.overtakers.remove(&place);
         self.ages.remove(&(since, place));
     }
 }

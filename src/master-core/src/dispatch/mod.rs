@@ -12,6 +12,7 @@ mod inbox;
 mod keepalive;
 mod outbox;
 mod pacing;
+mod storm;
 mod takeover;
 
 pub use batch::{Batch, Next};
@@ -19,4 +20,5 @@ pub use inbox::{Inbox, Source};
 pub use keepalive::Keepalive;
 pub use outbox::{Outbox, Outgoing, WINDOW};
 pub(crate) use pacing::Pacing;
+pub use storm::is_registration;
 pub use takeover::Takeover;

@@ -66,6 +66,18 @@ impl Input {
         }
     }
 
+    /// Whether it is part of an agent's registration.
+    pub(super) fn is_registration(&self) -> bool {
+        let Input::Peer(_, _, input, _) = self else {
+            return false;
+        };
+        match &**input {
+            PeerInput::Message(received) => received.is_registration(),
+            PeerInput::Event(event) => matches!(event, Event::AgentNotAuthenticated { .. }),
+            _ => false,
+        }
+    }
+
     /// Whether decoding it may take long.
     pub(super) fn is_large(&self) -> bool {
         let Input::Peer(_, _, input, charge) = self else {
