@@ -8,6 +8,7 @@
 //!
 //! Upstream: `3rdparty/libprocess/src/openssl.cpp`, `src/ssl/openssl_socket.cpp`, `src/posix/libevent`.
 
+mod chain;
 mod ciphers;
 mod common_name;
 mod config;
@@ -29,10 +30,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use openssl::error::ErrorStack;
-use openssl::ssl::{Ssl, SslContext, SslFiletype, SslMethod, SslMode, SslOptions, SslSessionCacheMode, SslVerifyMode};
+use openssl::ssl::{SslContext, SslFiletype, SslMethod, SslMode, SslOptions, SslSessionCacheMode, SslVerifyMode};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 
+use self::chain::Chain;
 use self::handshake::Handshake;
 use self::reload::{Loaded, file_versions};
 use self::server_name::ServerName;
@@ -169,7 +171,8 @@ impl Tls {
             context.set_options(SslOptions::NO_TICKET);
             context.set_num_tickets(0)?;
         }
-        let loaded = Loaded { context: context.build(), watched, expiry: None };
+        let context = context.build();
+        let loaded = Loaded { chain: Chain::build(&context), context, watched, expiry: None };
         Ok(Tls { loaded: Arc::new(Mutex::new(loaded)), config: Arc::new(config.clone()), workers: None })
     }
 
@@ -196,7 +199,7 @@ impl Tls {
                 return Ok(stream.into());
             }
         }
-        let mut ssl = Ssl::new(&self.context())?;
+        let mut ssl = self.new_connection()?;
         ciphers::respect_key_usage(&mut ssl, &self.config)?;
         if self.config.require_client_cert {
             ssl.set_verify(SslVerifyMode::PEER | SslVerifyMode::FAIL_IF_NO_PEER_CERT);
@@ -250,7 +253,7 @@ impl Tls {
     ) -> io::Result<Stream> {
         let host = name.text();
         let _ = stream.set_nodelay(true);
-        let mut ssl = Ssl::new(&self.context())?;
+        let mut ssl = self.new_connection()?;
         if let Some(host) = host {
             ssl.set_hostname(host)?;
         }

@@ -5,9 +5,10 @@
 
 use std::os::unix::fs::MetadataExt as _;
 
-use openssl::ssl::SslContext;
+use openssl::error::ErrorStack;
+use openssl::ssl::{Ssl, SslContext};
 
-use super::{Tls, TlsConfig, TlsError, expiry};
+use super::{Chain, Tls, TlsConfig, TlsError, expiry};
 use crate::Node;
 use crate::metrics::lock;
 
@@ -18,6 +19,7 @@ pub(super) type FileVersions = [Option<(u64, u64, i64, i64)>; 4];
 #[derive(Clone)]
 pub(super) struct Loaded {
     pub context: SslContext,
+    pub chain: Option<Chain>,
     /// The files' versions before they were read; `None` in a daemon.
     pub watched: Option<FileVersions>,
     /// Only a daemon computes it.
@@ -41,8 +43,22 @@ pub(super) fn file_versions(config: &TlsConfig) -> FileVersions {
 }
 
 impl Tls {
-    /// The context for a new connection.
-    pub(super) fn context(&self) -> SslContext {
+    /// OpenSSL's state for a new connection.
+    pub(super) fn new_connection(&self) -> Result<Ssl, ErrorStack> {
+        let loaded = self.current();
+        let mut ssl = Ssl::new(&loaded.context)?;
+
+        if let Some(chain) = &loaded.chain {
+            chain.apply(&mut ssl)?;
+        }
+        Ok(ssl)
+    }
+
+    fn context(&self) -> SslContext {
+        self.current().context
+    }
+
+    fn current(&self) -> Loaded {
         let mut loaded = lock(&self.loaded);
         if loaded
             .watched
@@ -60,7 +76,7 @@ impl Tls {
                 }
             }
         }
-        loaded.context.clone()
+        loaded.clone()
     }
 
     /// Uses `context` until the next call, also in the process's HTTP client.
@@ -69,6 +85,7 @@ impl Tls {
             .certificate()
             .and_then(|own| expiry::of_chain(own, &self.config));
         let loaded = Loaded {
+            chain: Chain::build(&context),
             context,
             watched: None,
             expiry,
