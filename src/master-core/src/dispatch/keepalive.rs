@@ -3,6 +3,8 @@
 //! The core says whom to ping, and is told the outcome of each round. It therefore counts the same missed pings, however late it
 //! reads the reports.
 
+mod grid;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -149,11 +149,11 @@ impl Pulse {
             && message.name == "mesos.internal.PongSlaveMessage"
             && let Some(observer) = observer_of(&message.to)
         {
-            self.targets()
-                .keepalive
-                .pong(observer)
-                .into_iter()
-                .for_each(|event| self.report(event));
+            let keepalive = &mut self.targets().keepalive;
+            if let Some(event) = keepalive.pong(observer) {
+                self.report(event);
+            }
+            keepalive.align(observer);
         }
     }
 
