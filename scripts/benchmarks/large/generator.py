@@ -111,8 +111,9 @@ class Generator:
             time.sleep(POLL_SECONDS)
         return counters
 
-    def follow(self, master: Daemon, tasks: bool = True, retry: bool = True) -> Json:
-        return self.command("follow", master=master.address, tasks=tasks, retry=retry)
+    def follow(self, master: Daemon, tasks: bool = True, retry: bool = True,
+               absent: int = 0) -> Json:
+        return self.command("follow", master=master.address, tasks=tasks, retry=retry, absent=absent)
 
     def wait_for_agents(self, master: Daemon) -> Json:
         return self.wait(master, "all agents are registered", lambda now: now["agents"]["registered"] == self.size.agents)
@@ -137,7 +138,7 @@ def generator(size: Size, secured: security.Security | None = None, **overrides:
     config = dict(seed=random.getrandbits(63), agents=size.agents, agents_per_address=size.agents_per_address, tasks_per_agent=TASKS_PER_AGENT,
                   frameworks=[workload.framework(number, security.FRAMEWORK if secured else None) for number in range(size.frameworks)])
     if secured:
-        config["security"] = dict(certificate=str(secured.certificate), key=str(secured.key), principal=security.AGENT, secret=security.SECRET)
+        config["security"] = dict(certificate=str(secured.ca), key=f"{secured.ca}.key", principal=security.AGENT, secret=security.SECRET)
     with subprocess.Popen([program()], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         try:
             started = Generator(process, size)
