@@ -13,6 +13,7 @@ use prost::Message as _;
 use proto::mesos::{ContainerStatus, MasterInfo, SlaveInfo};
 
 use crate::Tracing;
+use crate::causes::Subject;
 use crate::containerizer::{Containerizer, Machine};
 use crate::disk::{Disk, WORK_DIR};
 use crate::network::{Link, Message, address, node_of};
@@ -183,9 +184,15 @@ impl World {
     }
 
     /// As in 1.11.0, an agent exits if a retried registration earns it a second ID. That is only
-    /// harmless while nothing runs on it.
+    /// harmless if nothing runs on it, or if its tasks have been given up with the first ID.
     fn exits_at_second_id(&self, agent: usize, text: &str) -> bool {
-        text.starts_with("Registered but got wrong id") && self.containers_on(agent).is_empty()
+        let own_ids = &self.agents[agent].admissions;
+        let was_unreachable = self.has_cause(0, self.now, |cause| {
+            matches!(&cause.subject, Subject::Unreachable(id) if own_ids.contains_key(id))
+        });
+
+        text.starts_with("Registered but got wrong id")
+            && (self.containers_on(agent).is_empty() || was_unreachable)
     }
 
     fn agent_effect(&mut self, agent: usize, effect: Effect) {

@@ -88,6 +88,13 @@ impl World {
             && self.has_cause(0, launch.accepted_at, |cause| cause.subject == teardown)
     }
 
+    fn agent_was_shut_down(&self, launch: &Launch) -> bool {
+        let evacuation = Subject::Evacuation(launch.executor.agent);
+        self.has_cause(launch.accepted_at, self.now, |cause| {
+            cause.subject == evacuation
+        })
+    }
+
     /// Whether a fault can have lost both the launch and its status. A leader that stays reports what an agent loses.
     fn status_may_be_lost(&self, launch: &Launch) -> bool {
         let had_fault = |subject: Subject, until| {
@@ -96,9 +103,10 @@ impl World {
         let leader_stayed = self
             .leader_state()
             .is_ok_and(|state| launch.offer_id.starts_with(&state.info.id));
-        // Once the agent has the launch, it reports to any leader.
+        // Once the agent has the launch, it reports to any leader, unless it is shut down.
         let missed_agent = had_fault(Subject::Masters, launch.arrived_at.unwrap_or(self.now))
-            || had_fault(Subject::Agent(launch.executor.agent), self.now);
+            || had_fault(Subject::Agent(launch.executor.agent), self.now)
+            || self.agent_was_shut_down(launch);
         // A status names only the task ID, so it may have been attributed to another launch.
         let is_ambiguous = self
             .namesakes(launch)
