@@ -15,6 +15,8 @@ from harness.peer import Peer  # noqa: E402
 AGENT = os.environ["MESOS_SLAVE_PID"]
 FRAMEWORK, EXECUTOR, SLAVE = ({"value": os.environ[f"MESOS_{k}_ID"]} for k in ("FRAMEWORK", "EXECUTOR", "SLAVE"))
 TLS = os.environ if os.environ.get("LIBPROCESS_SSL_ENABLED") in ("1", "true") else None
+# The acknowledgements of updates with this state count as lost.
+MISSED = os.environ.get("MISSED_ACKNOWLEDGEMENTS", "")
 peer, over, unacknowledged, tasks = Peer(tls=TLS), threading.Event(), {}, {}
 
 
@@ -43,7 +45,8 @@ def handle(message):
     elif kind == "KillTaskMessage":
         update(body.task_id.value, "TASK_KILLED")
     elif kind == "StatusUpdateAcknowledgementMessage":
-        unacknowledged.pop(body.uuid, None)
+        if unacknowledged.get(body.uuid, {}).get("status", {}).get("state") != MISSED:
+            unacknowledged.pop(body.uuid, None)
     elif kind == "FrameworkToExecutorMessage":
         text = body.data.decode()
         if text.startswith("finish "):

@@ -4,6 +4,7 @@ import pytest
 
 from harness.batch import Batch
 from harness.cluster import Cluster, OurAgent, OurMaster, free_port
+from harness.tasks import custom_task
 from harness.waiting import eventually
 from harness.zookeeper import Proxy
 
@@ -74,3 +75,33 @@ def test_a_task_without_checkpoint_ends(agent, gateway):
 
     assert batch.wait(["task"])[0]["state"] == "TASK_FAILED"
     assert "to reconnect" not in agent.log()
+
+
+def launch_on_forgetful_executor(batch, states):
+    """Its executor misses the acknowledgement of TASK_FINISHED, and so repeats that update."""
+
+    def operations(offer):
+        framework = batch.scheduler.framework_id
+        task = custom_task("t", offer, framework, "v0_executor.py", states=states)
+        missed = {"name": "MISSED_ACKNOWLEDGEMENTS", "value": "TASK_FINISHED"}
+        task["executor"]["command"]["environment"] = {"variables": [missed]}
+        return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
+
+    batch.accept(operations)
+
+
+def test_a_repeated_terminal_update_does_not_end_a_later_task_with_the_same_id(agent, gateway):
+    batch = Batch(agent.master_address, "resets")
+    launch_on_forgetful_executor(batch, ["TASK_RUNNING", "TASK_FINISHED"])
+    batch.finish(["t"])
+
+    launch_on_forgetful_executor(batch, ["TASK_RUNNING"])
+    batch.wait(["t"], ["TASK_RUNNING"])
+
+    gateway.heal()
+    eventually(lambda: "has reconnected" in agent.log(), 60, "the executor has reconnected")
+
+    # The agent has read the repeated update by now. Only a running task can still be killed.
+    batch.scheduler.kill("t")
+    assert batch.wait(["t"])[0]["state"] == "TASK_KILLED"
+    assert "Ignoring TASK_FINISHED of an earlier task" in agent.log()
