@@ -244,7 +244,8 @@ def test_a_damaged_log_is_refused_with_the_file_and_the_remedy(work):
         master.start()
     assert master.process.wait(10) == 1
     text = master.log()
-    assert damaged.name in text and "damaged" in text and "restore the directory from a copy" in text
+    assert damaged.name in text and "damaged" in text and "mesos registry restore" in text
+    assert "never restore the directory from a copy" in text
 
 
 @pytest.mark.ours_only("two genuine masters in one directory say the same in LevelDB's words")

@@ -74,7 +74,7 @@ def test_all_tools_show_missing_replicas_and_no_jobs(
     assert named(master, "crash_loop") == []
     report = run(mesos, "mesos doctor").stdout
     assert "2 of 6 replicas are running; 4 have not been launched" in report
-    assert "Runbook: docs/runbooks/service-unhealthy.md" in report
+    assert "docs/runbooks/service-unhealthy.md" in report.partition("Runbook: ")[2]
 
     listed = [(one["state"], one["wanted"]) for one in mesos.json("service list")]
     assert listed == [("down", 1), ("unhealthy", 2), ("healthy", 2), ("unhealthy", 6)]

@@ -127,6 +127,7 @@ def test_daemons_of_apache_mesos_count_as_healthy_and_not_checked(daemons, zooke
     for daemon in theirs:
         assert daemon.address in report["not_checked"][0]
         daemon.check_alive()
+    assert theirs[0].address in report["not_checked"][1] and "--quorum" in report["not_checked"][1]
 
 
 @ours
@@ -223,6 +224,7 @@ def test_findings_obey_the_acls(own_master, agents, schedulers, tmp_path):
     offers = scheduler.offers()
     eventually(lambda: "it keeps offer" in master.log())
     assert findings(Mesos(tmp_path, master.address)).keys() - {"disk_filling", "agents_unresponsive"} == {"version_skew"}
+    assert "the ACLs hide from you" in http.get_json(master.address, "/doctor")["not_checked"][-1]
     scheduler.launch(offers, [task("web", offers[0])])
     assert http.get_json(master.address, f"/task-command?framework_id={scheduler.framework_id}&task_id=web") == {"command": None}
 

@@ -146,5 +146,5 @@ def test_ignore_accepts_every_finding_of_the_code_and_the_manual_lists_it(site):
     ids = set(re.findall(r'report\.add\(\s*"(\w+)"', sources))
     assert len(ids) > 25
     assert run(site.start().mesos, f"mesos doctor --ignore {','.join(ids)}").returncode == 0
-    manual = (REPOSITORY / "docs/reference/doctor.md").read_text()
+    manual = (REPOSITORY / "docs/runbooks/README.md").read_text()
     assert [name for name in ids if f"`{name}`" not in manual] == []

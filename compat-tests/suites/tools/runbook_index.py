@@ -1,24 +1,29 @@
-"""Every finding of doctor and every alert rule leads to a complete runbook."""
+"""Every finding and alert leads to a runbook that agrees with doctor, and whose remedies are tested."""
 
+import ast
 import re
 
 import pytest
 
 from harness.cluster import REPOSITORY
 from harness.shown_output import steps
+from suites.tools.support.runbook_text import (
+    RUNBOOKS,
+    UNTESTED,
+    clauses,
+    doctors_remedies,
+    pages,
+    remedies,
+    what_to_do,
+)
 
 pytestmark = pytest.mark.ours_only("the manual is ours")
-RUNBOOKS = REPOSITORY / "docs/runbooks"
-
-
-def pages():
-    return sorted(page for page in RUNBOOKS.glob("*.md") if page.name != "README.md")
 
 
 def index():
     """The findings and alerts that the index lists for each runbook."""
-    rows = re.findall(r"^\| \[.*?\]\((.*?)\)(.*)", (RUNBOOKS / "README.md").read_text(), re.M)
-    return {page: re.findall(r"`(\w+)`", cells) for page, cells in rows}
+    rows = re.findall(r"^\* \[.*?\]\((.*?)\)(.*)", (RUNBOOKS / "README.md").read_text(), re.M)
+    return {page: re.findall(r"`(\w+)`", names) for page, names in rows}
 
 
 def runbook_of(name):
@@ -69,7 +74,61 @@ def test_every_runbook_is_in_the_index_and_has_all_parts():
         assert steps(f"runbooks/{page.name}")[0].shown, page
 
 
-def test_a_case_follows_every_runbook():
-    suites = REPOSITORY.glob("compat-tests/suites/tools/runbook_*.py")
-    cases = "".join(suite.read_text() for suite in suites)
-    assert [page for page in pages() if f'("runbooks/{page.name}")' not in cases] == []
+def test_every_remedy_has_a_heading_and_fits_a_narrow_screen():
+    for page in pages():
+        assert remedies(page), page
+        introduction = what_to_do(page).partition("\n### ")[0]
+        assert not re.search(r"^(```|\* |\d\. )", introduction, re.M), page
+        assert not re.search(r"^\|", page.read_text(), re.M), f"{page} has a table"
+
+
+def test_clauses_are_compared_whole_and_without_markup():
+    page = "### Stop\n\n**Do not run `mesos\nagent gone`.** Read [the log](a.md#b): it helps."
+    assert clauses(page) == ["do not run mesos agent gone", "read the log", "it helps"]
+    assert clauses("Run 'mesos agent gone'.") == ["run mesos agent gone"]
+
+
+def test_every_sentence_of_doctors_remedies_stands_in_the_runbook():
+    printed = doctors_remedies()
+    findings = {name for names in index().values() for name in names if name.islower()}
+    assert {finding for finding, _ in printed} == findings
+
+    missing = [
+        f"{runbook_of(finding)} lacks '{clause}' of {finding}"
+        for finding, remedy in printed
+        for clause in clauses(remedy)
+        if clause not in clauses((RUNBOOKS / runbook_of(finding)).read_text())
+    ]
+    assert missing == []
+
+
+def readings():
+    """For each `with site.runbook(NAME, REMEDY...)`: the name, the remedies, and the block's strings."""
+    for suite in REPOSITORY.glob("compat-tests/suites/tools/runbook_*.py"):
+        for node in ast.walk(ast.parse(suite.read_text())):
+            call = node.items[0].context_expr if isinstance(node, ast.With) else None
+            if isinstance(call, ast.Call) and ast.unparse(call.func) == "site.runbook":
+                name, *followed = map(ast.literal_eval, call.args)
+                strings = {one.value for one in ast.walk(node) if isinstance(one, ast.Constant)}
+                yield name, followed, strings
+
+
+def test_a_case_follows_every_remedy_that_is_not_marked_as_untested():
+    followed = {(name, remedy) for name, headings, _ in readings() for remedy in headings}
+    unmarked = {
+        (page.stem, heading)
+        for page in pages()
+        for heading, text in remedies(page).items()
+        if not text.endswith(UNTESTED)
+    }
+    assert followed == unmarked
+
+
+def test_a_case_runs_every_block_of_commands():
+    used = {(name, label) for name, _, strings in readings() for label in strings}
+    shown = {
+        (page.stem, step.label)
+        for page in RUNBOOKS.glob("*.md")
+        for step in steps(f"runbooks/{page.name}")
+    }
+    assert shown - used == set()

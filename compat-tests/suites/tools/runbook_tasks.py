@@ -1,178 +1,234 @@
-"""The runbooks for tasks, frameworks and roles: each symptom is provoked, diagnosed and fixed."""
+"""The runbooks for tasks and schedulers: each outage is caused, diagnosed and repaired."""
 
 # ruff: noqa: F811
 
+import functools
+from http.server import HTTPServer, SimpleHTTPRequestHandler
+
+from formats.machine import GATEWAY
 from harness import http
 from harness.long import long
-from harness.messages import resources
-from harness.shown_output import step
 from harness.tasks import command_task
 from harness.waiting import eventually
-from suites.tools.support.machines import MARKS, MASTER, machines, site  # noqa: F401
+from suites.tools.support.runbook_frameworks import MASTER, MASTERS, create_volume, size
+from suites.tools.support.runbook_site import MARKS, shared_site, site  # noqa: F401
 
-pytestmark = MARKS
-SIZE = {"resources": resources(0.5, 128, role="dev")}
-
-
-def test_a_quota_limit_is_found_as_the_reason_why_nothing_starts(site):
-    site.run("mesos quota set batch --limit cpus:1")
-    with site.reading("runbooks/nothing-starts.md") as page:
-        site.run(f"({page.script('see')}) &>etl.log &")
-        page.compare("see", lambda: site.attempt("cat etl.log"))
-        assert "Masters:" in site.attempt(page.script("doctor"))
-        page.see("frameworks")
-        page.see("explain")
-        assert "etl" not in page.do("tasks")
-
-        page.do("fix")
-        page.see("check")
-        site.wait("grep -x done etl.log")
+pytestmark = [*MARKS, long]
 
 
-@long
 def test_a_crash_loop_leads_to_the_tasks_stderr(site):
     shop = site.start_shop()
     for name in "web-1", "web-2", "web-3":
-        shop.launch([name], "echo DB_URL is not set >&2; exit 3", **SIZE)
-        shop.wait([name])
+        shop.run(name, "echo DB_URL is not set >&2; exit 3")
 
-    with site.reading("runbooks/task-fails.md") as page:
+    with site.runbook("task-fails", "The command exited") as page:
         page.see("see")
         page.see("cause")
+        assert "DB_URL is not set" in page.type("mesos task logs web-3")
         assert "TASK_FAILED" in page.do("log")
-        shop.start("web-4", "sleep 900")
-        page.see("check")
+        shop.keep("web-4")
 
 
-@long
-def test_a_launch_whose_executor_never_registers_is_explained_and_killed(machines):
-    machines.start_master()
-    machines.start_agent(executor_registration_timeout="15mins")
+def test_the_status_names_a_missing_file_and_a_lack_of_memory(site):
+    shop = site.start_shop()
+    with site.runbook("task-fails", "The launch was rejected, or failed") as page:
+        shop.run("report-1", {"value": "true", "uris": [{"value": "/etc/hots"}]})
+        shown = page.type("mesos task show TASK", TASK="report-1")
+        assert "REASON_CONTAINER_LAUNCH_FAILED" in shown and "/etc/hots" in shown
+        status = shop.run("report-2", {"value": "true", "uris": [{"value": "/etc/hosts"}]})
+        assert status["state"] == "TASK_FINISHED"
 
+    hungry = "dd if=/dev/zero of=/dev/null bs=200M count=1"
+    with site.runbook("task-fails", "The task used more than it requested") as page:
+        shop.run("sort-1", hungry)
+        shown = page.type("mesos task show TASK", TASK="sort-1")
+        assert "REASON_CONTAINER_LIMITATION_MEMORY" in shown
+        assert shop.run("sort-2", hungry, resources=size(0.1, 512))["state"] == "TASK_FINISHED"
+
+
+def test_a_launch_whose_executor_never_registers_is_explained_and_killed(site):
     def launch(offer):
         task = command_task("db", offer, "sleep 900")
         task["executor"] = {"executor_id": {"value": "db"}, "command": task.pop("command")}
         return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
 
-    machines.start_shop().accept(launch)
-    machines.wait("mesos doctor | grep launches_overdue")
-    with machines.reading("runbooks/task-stuck.md") as page:
+    shop = site.start_shop()
+    shop.accept(launch)
+    site.wait_finding("launches_overdue")
+
+    with site.runbook("task-stuck", "Give up on the task") as page:
         page.see("see")
         page.see("cause")
+        page.type("mesos task logs db --stderr")
         page.do("fix")
-        page.see("check")
+        assert shop.wait(["db"])[0]["state"] == "TASK_KILLED"
 
 
-@long
+def test_a_task_starts_when_its_download_advances(site, tmp_path):
+    (tmp_path / "dump").write_text("rows")
+    handler = functools.partial(SimpleHTTPRequestHandler, directory=tmp_path)
+    server = site.undo.enter_context(HTTPServer((GATEWAY, 0), handler))
+    server.timeout = 0.1
+    shop = site.start_shop()
+    uri = {"value": f"http://{GATEWAY}:{server.server_port}/dump"}
+    shop.submit("import", {"value": "grep rows dump", "uris": [uri]})
+
+    with site.runbook("task-stuck", "The task waits for its image or its URIs") as page:
+        site.wait(f"{page.quoted('mesos task show TASK', TASK='import')} | grep -i 'Phase.*URI'")
+        shop.finish(["import"], meanwhile=server.handle_request)
+
+
 def test_a_kill_that_a_stopped_executor_ignores_is_forced(site):
     shop = site.start_shop()
-    shop.start("db", "echo $PPID >/srv/executor; exec sleep 900")
+    shop.keep("db", "echo $PPID >/srv/executor; exec sleep 900")
     site.wait("kill -STOP $(cat executor)", "agent1")
     site.run("mesos task kill db --grace-period 1s --yes")
 
-    with site.reading("runbooks/kill-stuck.md") as page:
+    with site.runbook("kill-stuck", "The executor hangs") as page:
         page.see("see")
-        page.do("cause")
+        page.type("mesos task logs TASK --stderr", TASK="db")
         page.do("fix")
         assert shop.wait(["db"])[0]["state"] == "TASK_KILLED"
-        page.see("check")
 
 
-@long
+def test_a_scheduler_that_does_not_acknowledge_is_restarted(site):
+    shop = site.start_shop()
+    shop.submit("db", "exec sleep 9000")
+    site.frameworks.remove(shop)
+    site.wait_finding("updates_unacknowledged", "db")
+
+    with site.runbook("kill-stuck", "The scheduler does not acknowledge") as page:
+        assert "Failover timeout" in page.type("mesos framework show NAME", NAME="shop")
+        shop.scheduler.close()
+        shop.scheduler.wait_end()
+        site.frameworks.append(shop)
+        site.tend_frameworks()
+        shop.wait(["db"], ["TASK_RUNNING"])
+
+
 def test_a_service_with_an_unhealthy_replica_recovers(site):
     shop = site.start_shop()
     check = {"type": "COMMAND", "delay_seconds": 0, "consecutive_failures": 99}
     for name in "web-1", "web-2":
         command = {"command": {"value": f"test ! -e /srv/{name}"}, "grace_period_seconds": 0}
-        shop.start(name, "sleep 900", health_check=check | command, **SIZE)
+        shop.keep(name, health_check=check | command)
     site.run("touch web-2", "agent1")
 
-    with site.reading("runbooks/service-unhealthy.md") as page:
+    with site.runbook("service-unhealthy", "A replica is unhealthy") as page:
         page.see("see")
         page.see("cause")
+        assert "test ! -e" in page.type("mesos task show TASK", TASK="web-2")
         site.run("rm web-2", "agent1")
-        page.see("check")
 
 
-def create_volume(site, role):
-    script = "".join(step("guides/share.md", label).script for label in ("reserve", "volume"))
-    site.run(script.replace('"db"', f'"{role}"'))
+def test_a_failed_update_is_rolled_back(site):
+    def run_service(unit, options, command):
+        service = f"--name api --replicas 1 --cpus 0.1 --mem 64 --health-cmd true {options}"
+        site.spawn(unit, f"exec mesos run {service} -- {command}")
+
+    site.undo.callback(site.attempt, "mesos framework teardown api --yes")
+    run_service("first", "", "sleep 9000")
+    site.wait("grep '1/1 healthy' first.log")
+    site.run("systemctl stop first")
+    run_service("second", "--update", "false")
+    site.wait_finding("service_updates_stuck", "api")
+
+    with site.runbook("service-unhealthy", "An update has failed or stalled"):
+        site.wait("grep 'Update failed' second.log")
+        site.run("systemctl stop second")
+        run_service("third", "--update", "sleep 9000")
+        site.wait("grep 'Taking over' third.log")
+    assert "1/1" in site.run("mesos service show api")
 
 
-@long
-def test_a_task_reaches_its_volume_once_the_path_is_in_its_sandbox(site):
-    create_volume(site, "dev")
+def test_a_replica_with_a_volume_returns_with_its_drained_agent(site):
+    site.run("mesos agent drain agent1 --yes")
+    site.wait_finding("services_unhealthy", "ledger")
+
+    with site.runbook(
+        "service-unhealthy", "A replica with a persistent volume is not replaced"
+    ) as page:
+        page.type("mesos agent undrain AGENT", AGENT="agent1")
+        site.ledger.launch()
+
+
+def test_saved_data_reaches_the_volume_once_its_path_is_in_the_sandbox(site):
+    site.add_agent()
+    create_volume(site.agent_id("agent2"), "dev", "pg-data")
     shop = site.start_shop()
+    shop.host = "agent2"
+    shop.keep("db-1", "mkdir /tmp/db; echo row >/tmp/db/rows; exec sleep 900", volume_at="/tmp/db")
 
-    def launch(name, path):
-        def operations(offer):
-            (volume,) = (one for one in offer["resources"] if "disk" in one)
-            volume["disk"]["volume"]["container_path"] = path
-            task = command_task(name, offer, f"mkdir -p {path}; touch {path}/{name}; sleep 900")
-            task["resources"].append(volume)
-            return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
-
-        shop.accept(operations)
-
-    launch("db-1", "/tmp/db")
-    with site.reading("runbooks/volume-data.md") as page:
+    with site.runbook("volume-data", "The volume was never mounted") as page:
         page.see("see")
+        site.wait("mesos task exec db-1 cp /tmp/db/rows /srv/saved")
         site.run("mesos task kill db-1 --yes")
         shop.wait(["db-1"])
-        launch("db-2", "data")
-        site.wait('test "$(ls /var/lib/mesos/volumes/roles/dev/pg-data)" = db-2', "agent1")
-        page.see("check")
+        shop.keep("db-2", "cp /srv/saved data/rows; exec sleep 9000", volume_at="data")
+        site.wait("grep row /var/lib/mesos/volumes/roles/dev/pg-data/rows", "agent2")
 
 
-@long
-def test_a_disconnected_scheduler_returns_to_its_task(site):
+def test_a_disconnected_scheduler_returns_to_its_task_or_is_torn_down(site):
     shop = site.start_shop()
-    shop.start("db", "sleep 900", **SIZE)
-    shop.scheduler.close()
-    shop.scheduler.wait_end()
-
-    with site.reading("runbooks/scheduler-disconnected.md") as page:
+    shop.keep("db")
+    site.disconnect(shop)
+    with site.runbook("scheduler-disconnected", "The scheduler has stopped, or is cut off") as page:
         page.see("see")
-        page.see("cause")
-        shop.scheduler.subscribe(suppressed_roles=["dev"])
-        page.see("check")
-    assert [task["state"] for task in site.listed("task")] == ["TASK_RUNNING"]
+        assert shop.scheduler.framework_id in page.type("mesos framework show shop")
+        site.frameworks.append(shop)
+    assert "TASK_RUNNING" in site.run("mesos task show db")
+
+    site.disconnect(shop)
+    site.wait_finding("frameworks_disconnected", "shop")
+    with site.runbook("scheduler-disconnected", "The framework is no longer needed") as page:
+        page.confirm("mesos framework teardown shop")
 
 
-@long
-def test_a_refused_scheduler_subscribes_with_a_listed_role(machines):
-    machines.start_master(roles="dev")
-    framework = {"name": "shop", "user": "root", "role": "web"}
+def subscribe(**framework):
+    framework = {"name": "shop", "user": "root"} | framework
     call = {"type": "SUBSCRIBE", "subscribe": {"framework_info": framework}}
+    if "id" in framework:
+        call["framework_id"] = framework["id"]
     http.post_json(MASTER, "/api/v1/scheduler", call)
 
-    with machines.reading("runbooks/scheduler-refused.md") as page:
+
+def test_a_scheduler_that_has_missed_its_timeout_starts_with_a_new_id(site):
+    old = site.start_shop(failover_timeout=1)
+    old.keep("db")
+    site.disconnect(old)
+    site.wait_finding("frameworks_removed", "shop")
+
+    def is_refused():
+        subscribe(id={"value": old.scheduler.framework_id})
+        return site.findings()["schedulers_refused"]
+
+    eventually(is_refused, 120, interval=1)
+    with site.runbook("scheduler-refused", "The framework has been removed"):
+        with site.runbook("scheduler-disconnected", "The failover timeout has ended"):
+            site.start_shop().keep("db")
+
+
+def test_a_refused_role_is_added_to_the_masters(site):
+    site.change_masters(roles="dev")
+    subscribe(role="web")
+
+    with site.runbook("scheduler-refused", "The role is not in `--roles`") as page:
         page.see("see")
         page.see("cause")
-        machines.start_shop()
-        page.see("check")
+        for name in reversed(MASTERS):
+            site.write("/etc/mesos-master/roles", "dev,web", name)
+            site.run("systemctl restart mesos-master", name)
+            site.wait("curl -s localhost:5050/metrics/prometheus | grep 'log_recovered 1'", name)
+        site.wait("mesos doctor")
+        site.run("mesos run --role web -- true")
 
 
-@long
-def test_a_guarantee_that_exceeds_the_cluster_is_lowered(site):
-    site.run("mesos quota set web --guarantee cpus:6 --force")
-    with site.reading("runbooks/quota-not-kept.md") as page:
-        page.see("see")
-        page.see("cause")
-        page.see("log")
-        page.do("fix")
-        page.see("check")
+def test_a_refused_role_is_allowed_in_the_acls(site):
+    rule = {"principals": {"type": "NONE"}, "roles": {"values": ["web"]}}
+    site.reload_acls({"register_frameworks": [rule]})
+    site.wait("! mesos run --name shop --role web -- true")
+    site.wait_finding("schedulers_refused", "shop")
 
-
-@long
-def test_an_abandoned_volume_and_its_reservation_are_removed(site):
-    volume = site.host("agent1").root / "var/lib/mesos/volumes/roles/db/pg-data"
-    create_volume(site, "db")
-    eventually(volume.exists, 60)
-
-    with site.reading("runbooks/reservations-unused.md") as page:
-        page.see("see")
-        page.see("cause")
-        page.do("fix")
-        page.see("check")
-    eventually(lambda: not volume.exists(), 60)
+    with site.runbook("scheduler-refused", "The principal is not authorized"):
+        site.reload_acls({})
+        site.wait("mesos run --name shop --role web -- true")

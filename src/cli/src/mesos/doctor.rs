@@ -1,6 +1,7 @@
 //! `mesos doctor`: prints the report of the leader, or of any master that still answers.
 
 mod history;
+mod manual;
 
 use std::time::Duration;
 
@@ -195,6 +196,8 @@ impl Report {
             runbook: runbooks::path("no_leader"),
             remedy: "Check --master and the network from this machine. If ZooKeeper or the masters are down, start them. Tasks keep running meanwhile.".to_owned(),
         };
+        self.not_checked
+            .push("Masters, agents, frameworks and roles: no master answers.".to_owned());
         self.findings.insert(0, finding);
     }
 
@@ -230,7 +233,7 @@ impl Report {
                 .iter()
                 .try_for_each(|line| say(&format!("  - {line}")))?;
             say(&format!("  Remedy: {}", finding.remedy))?;
-            say(&format!("  Runbook: {}", finding.runbook))?;
+            say(&format!("  Runbook: {}", manual::locate(&finding.runbook)))?;
         }
         output::heading(&format!("{}.", counted(self.findings.len(), "finding")))?;
         self.not_checked

@@ -50,9 +50,10 @@ pub(super) fn refused(report: &mut Report, scene: &Scene<'_>) {
         Warning,
         "The master refuses agents.",
         evidence,
-        "A refused peer can claim any name, so first check that the machine is yours. Then fix the cause in its flags or credential, \
-         or in the masters', and keep its work directory. A machine that is down for maintenance is refused until it is brought up, \
-         and an agent that was marked gone needs a new ID (docs/operate/agents.md). The master's log has the details.",
+        "A refused agent can claim any name, so first check that the machine is yours. Then fix \
+         the cause that the finding quotes. Keep the agent's work directory. A machine that is \
+         down for maintenance is refused until you bring it up. An agent that was marked gone \
+         needs a new ID.",
     );
 }
 
@@ -135,8 +136,9 @@ pub(super) fn missed_pings(report: &mut Report, scene: &Scene<'_>) {
         Warning,
         "Agents do not respond to the master. Launches and kills do not reach them.",
         evidence,
-        "Check that the masters can connect to the agent's address: firewalls, routes, TLS settings, --ip and --advertise_ip. \
-         If they can, check the machine's load and the agent's log. Its tasks may still be running.",
+        "Check that the masters can connect to the agent's address: firewalls, routes, TLS \
+         settings, --ip and --advertise_ip. If they can, check the machine's load and the agent's \
+         log. Its tasks may still be running.",
     );
 }
 
@@ -233,7 +235,10 @@ pub(super) fn dead_agents(report: &mut Report, doctor: &Doctor, scene: &Scene<'_
         Warning,
         "The master has no contact with agents. Their tasks may still be running.",
         away.map(|agent| disconnected(scene, agent)).chain(awaited).chain(unreachable),
-        "Check the network, and start mesos-agent if it has stopped: executors end their tasks after its --recovery_timeout \
-         (15 minutes by default). Run 'mesos agent gone ID' only if the machine is permanently down, because that cannot be undone.",
+        "If the agent has stopped, run 'systemctl start mesos-agent' on its machine, and keep its \
+         work directory. Executors end their tasks when the agent has been away for \
+         --recovery_timeout, by default 15 minutes. If the agent runs, check the network. Run \
+         'mesos agent gone ID' only if the machine is permanently down, because that cannot be \
+         undone.",
     );
 }

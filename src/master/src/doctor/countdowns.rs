@@ -127,7 +127,8 @@ pub(super) fn maintenance(report: &mut Report, scene: &Scene<'_>) {
         Warning,
         "Machines that are due for maintenance still run tasks, which are killed when the machine is taken down.",
         evidence,
-        "Have the frameworks move these tasks before you take the machine down, or postpone the window with 'mesos maintenance schedule'.",
+        "Cancel the window and drain the agent before you take the machine down. To do the work \
+         later, postpone the window with 'mesos maintenance schedule'.",
     );
 }
 

@@ -74,8 +74,10 @@ fn filling_disks(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
         if is_critical { Critical } else { Warning },
         "Disks are nearly full.",
         evidence,
-        "Free space on the named file system, or else on that of --work_dir. On agents, look for the sandboxes of ended tasks and unused images. \
-         Never delete meta, volumes or a master's replicated_log there.",
+        "Free space on the named file system, or else on that of --work_dir. Never delete meta, \
+         volumes or a master's replicated_log there. Do not delete whole sandboxes or image \
+         layers by hand either. Before you enlarge an agent's disk, its --reconfiguration_policy \
+         must be additive or safe.",
     );
 }
 
@@ -89,8 +91,9 @@ fn replaced_work_dirs(report: &mut Report, daemons: &[Daemon<'_>]) {
         Critical,
         "Work directories were replaced under running agents, which now write nothing there.",
         evidence,
-        "Restart the agent, which then takes the ID and the volumes in that directory. \
-         That ends the tasks that it runs now, so save their data first.",
+        "Save the data of the tasks that run on the agent now, because a restart ends them. \
+         Restart the agent, which then takes the ID and the volumes in that directory. If the \
+         disk was mounted by mistake, unmount it instead.",
     );
 }
 

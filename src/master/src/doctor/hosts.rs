@@ -139,6 +139,8 @@ pub(super) fn unused(report: &mut Report, scene: &Scene<'_>) {
         Warning,
         "Agents are connected, but offered to no framework.",
         evidence,
-        "Add them to the whitelist, or run 'mesos agent undrain AGENT'. If this is intended, use --ignore agents_unused.",
+        "Add the agent's exact host name to the --whitelist file on all masters. If the agent is \
+         drained and its maintenance is over, run 'mesos agent undrain AGENT'. If the agent is \
+         meant to be idle, run doctor with --ignore agents_unused.",
     );
 }

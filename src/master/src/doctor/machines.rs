@@ -238,7 +238,8 @@ fn hidden_volumes(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
         Warning,
         "Mounts are or were hidden, so the data of tasks may be in two places.",
         evidence,
-        "Follow docs/operate/hidden-volumes.md before you restart these tasks or reboot. mesos-preflight on the agent's machine lists every path.",
+        "Do not restart the task, drain its agent or reboot the machine yet. mesos-preflight on \
+         the agent's machine lists every path.",
     );
 }
 
@@ -262,7 +263,8 @@ fn empty_secrets(report: &mut Report, daemons: &[Daemon<'_>], shows_names: bool)
         Warning,
         "Credentials have an empty or missing secret, so anyone can use them.",
         evidence,
-        "Give them a secret in the master's --credentials or the agent's --http_credentials, and in their clients. Then send the daemon SIGHUP.",
+        "Set a secret in the masters' --credentials or the agents' --http_credentials, and in the \
+         principal's clients. Then reload each daemon that uses the file.",
     );
 }
 
@@ -303,7 +305,7 @@ pub(super) fn versions(report: &mut Report, daemons: &[Daemon<'_>]) {
             Warning,
             "Daemons run different versions.",
             evidence,
-            "Finish the upgrade or the rollback, one machine at a time, as docs/migration.md describes.",
+            "Finish the upgrade, the migration or the rollback, one machine at a time.",
         );
 }
 
@@ -330,13 +332,12 @@ fn certificates(report: &mut Report, daemons: &[Daemon<'_>], now: f64) {
         line.stops_work = Some(*left <= 0.0);
         line
     });
-    let remedy =
-        "Renew LIBPROCESS_SSL_CERT_FILE or LIBPROCESS_SSL_CA_FILE, then send the daemon SIGHUP.";
     report.add(
         "certificate_expiring",
         severity,
         "TLS certificates need renewal.",
         evidence,
-        remedy,
+        "Renew the certificate, and reload each daemon that uses it. If the CA expires, every \
+         peer must trust the new CA before any certificate uses it.",
     );
 }

@@ -79,7 +79,8 @@ pub(super) fn check(report: &mut Report, doctor: &Doctor, survey: &Survey, state
             Critical,
             "A master cannot reach ZooKeeper. Tasks keep running, but none can start without a leader.",
             [format!("{own} has no session with ZooKeeper at {servers}")],
-            "Check --zk, the network, and that a majority of the ZooKeeper servers runs. Do not change the masters' work directories.",
+            "Start a majority of the ZooKeeper servers. If they run, check the masters' --zk and \
+             the network. Do not change the masters' work directories.",
         );
         let unknown =
             format!("The leader and the quorum: {own} finds the other masters through ZooKeeper.");
@@ -163,8 +164,10 @@ fn check_votes(
         if voting < quorum || report.leader.is_none() { Critical } else { Warning },
         "Masters have a ZooKeeper session, but do not reply to this master.",
         unreachable.map(|master| master.evidence(format!("ZooKeeper lists {master}, but {own} gets no reply from its replica"))),
-        "Check that firewalls and TLS settings let the masters connect to each other's ports in both directions, and read those masters' logs. \
-         A master that has died is listed until --zk_session_timeout passes.",
+        "Check that firewalls and TLS settings let the masters connect to each other's ports in \
+         both directions, and read those masters' logs. If a master's process is frozen, run \
+         'systemctl restart mesos-master' on its machine. A master that has died is listed until \
+         --zk_session_timeout passes.",
     );
     let count = format!(
         "{voting} of {expected} replicas vote; the quorum is {quorum}; ZooKeeper lists {listed}"
@@ -206,16 +209,23 @@ fn check_votes(
             Warning,
             "Masters are missing or do not vote.",
             evidence,
-            "Start or replace them before you stop another master.",
+            "Do not stop or restart another master until this one votes again. If the master has \
+             stopped, run 'systemctl start mesos-master' on its machine. If a master's process is \
+             frozen, run 'systemctl restart mesos-master' on its machine. If its machine or disk \
+             is lost, replace the master.",
         );
     }
 }
 
-const TOO_FEW_RUNNING: &str = "Start the missing masters with their work directories; a new cluster needs all its masters once. \
-    Only if the directories are lost, use 'mesos registry restore'.";
-const TOO_MANY_EMPTY: &str = "Empty replicas can copy the registry only from a quorum. Keep the work directories of the voting masters. \
-    If other masters with the registry exist, start them. Otherwise stop all masters, start one voting master alone with --quorum=1, save its \
-    registry with 'mesos registry backup', and restore that on every master: see 'From one master to three' in docs/operate/high-availability.md.";
+const TOO_FEW_RUNNING: &str =
+    "Start the missing masters with their work directories. A new cluster needs all its masters \
+     once. Only if most masters have lost the registry, use 'mesos registry restore'.";
+const TOO_MANY_EMPTY: &str =
+    "Empty replicas can copy the registry only from a quorum. Keep the work directories of the \
+     voting masters. If other masters with the registry exist, start them. Only if most masters \
+     have lost the registry, use 'mesos registry restore'. Without a backup, stop all masters, \
+     start one voting master alone with --quorum=1, save its registry with 'mesos registry \
+     backup', and restore that on every master.";
 
 fn check_size(report: &mut Report, masters: &[Master], quorum: usize) {
     let (listed, expected) = (masters.len(), ensemble(quorum));
@@ -227,13 +237,29 @@ fn check_size(report: &mut Report, masters: &[Master], quorum: usize) {
             "{master} has --quorum={other}, the reporting master {quorum}"
         ))
     });
-    let remedy = "Stop the surplus masters, and any master of another cluster that has this --zk by mistake: raising the quorum would merge the \
-        clusters. Only if all belong to this cluster, give them the same --quorum, more than half their number.";
     report.add(
         "quorum_wrong",
         Critical,
         "--quorum does not match the number of masters, or differs between them.",
         surplus.into_iter().chain(differing),
-        remedy,
+        "Stop the surplus masters, and any master of another cluster that has this --zk by \
+         mistake: raising the quorum would merge the clusters. Only if all belong to this \
+         cluster, give them the same --quorum, more than half their number. If a master has led \
+         with a quorum of 1, save its registry first.",
     );
+}
+
+/// Names the masters that `check_size` could not compare, such as those of Apache Mesos.
+pub(super) fn unknown_quorums(report: &mut Report) {
+    if report.quorum.is_none() {
+        return;
+    }
+
+    let lines: Vec<_> = report
+        .masters
+        .iter()
+        .filter(|master| master.quorum.is_none())
+        .map(|master| format!("The --quorum of {master}: it did not report that flag."))
+        .collect();
+    report.add_not_checked(lines, "master");
 }

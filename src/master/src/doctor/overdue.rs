@@ -149,8 +149,9 @@ pub(super) fn kills(report: &mut Report, scene: &Scene<'_>) {
         Warning,
         "Killed tasks are still running after their grace period.",
         evidence,
-        "Read the executor's stderr with 'mesos task logs TASK'. If it hangs, 'mesos task kill --force TASK' destroys its container \
-         without a clean shutdown; it first names the other tasks that would end too.",
+        "Read the executor's log with 'mesos task logs TASK --stderr'. If the executor hangs, \
+         'mesos task kill --force TASK' destroys its container. A forced kill ends all tasks of \
+         the executor without a clean shutdown.",
     );
 }
 
@@ -201,7 +202,8 @@ pub(super) fn launches(report: &mut Report, scene: &Scene<'_>) {
         Warning,
         "Tasks do not start.",
         evidence,
-        "Run 'mesos task show TASK', and look for the task in its agent's log. A large download may just need more time.",
+        "Run 'mesos task show TASK' to see what the task waits for. A large download may just \
+         need more time.",
     );
 }
 
@@ -284,8 +286,10 @@ pub(super) fn drains(report: &mut Report, scene: &Scene<'_>) {
         Warning,
         "Drains are not complete after the grace periods of their tasks.",
         evidence,
-        "Do not stop the machine yet. A framework must be connected to acknowledge. For a task that does not end, read its executor's stderr; \
-         'mesos task kill --force TASK' destroys its container without a clean shutdown.",
+        "Do not stop the machine yet, because a task may still be writing. A drain needs the \
+         scheduler to acknowledge each task's end. If the executor hangs, 'mesos task kill \
+         --force TASK' destroys its container. A forced kill ends all tasks of the executor \
+         without a clean shutdown.",
     );
 }
 

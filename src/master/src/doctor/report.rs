@@ -158,6 +158,23 @@ pub(super) fn check_history(report: &mut Report, doctor: &Doctor, work: &Work<'_
     work.services(report);
 }
 
+/// Says what the leader's checks left out, so that nobody takes "0 findings" for an assurance.
+fn add_unseen(report: &mut Report, scene: &Scene<'_>) {
+    let agents = scene.state.agents.values();
+    if let count @ 1.. = agents.filter(|agent| !agent.connected).count() {
+        report.not_checked.push(format!(
+            "The disk, certificate, build, clock and plug-ins of {}.",
+            counted(count, "disconnected agent")
+        ));
+    }
+
+    if !scene.reader.sees_all {
+        report.not_checked.push(
+            "Frameworks, tasks, roles and maintenance windows that the ACLs hide from you.".into(),
+        );
+    }
+}
+
 impl Doctor {
     pub(super) fn scene<'a>(
         &'a self,
@@ -207,6 +224,7 @@ impl Doctor {
         let masters = report.masters.clone();
         let daemons = machines::daemons(&masters, survey, state);
         machines::check(&mut report, self, &daemons, scene);
+        masters::unknown_quorums(&mut report);
         if state.is_leading() {
             check_history(&mut report, self, work);
             workload::hoarded_offers(&mut report, scene);
@@ -227,6 +245,7 @@ impl Doctor {
             }
             workload::reservations(&mut report, state, viewer);
             sandbox_data::check(&mut report, scene);
+            add_unseen(&mut report, scene);
             let elected = state.elected_time.unwrap_or_default().as_secs_f64();
             report.history = since.map(|since| {
                 self.history

@@ -132,8 +132,9 @@ fn refused(report: &mut Report, scene: &Scene<'_>, connected: &HashMap<&str, &Fr
         Warning,
         "The master refuses the subscriptions or calls of schedulers.",
         frameworks.chain(clients),
-        "A refused peer can claim any name, so first check that it is yours. Then fix its credential, roles or framework ID, or the \
-         master's credentials and ACLs. The master's log has the details.",
+        "A refused scheduler can claim any name, so first check that it is yours. Then fix its \
+         credential, roles or framework ID, or the master's credentials and ACLs. The leader's \
+         log has the details.",
     );
 }
 

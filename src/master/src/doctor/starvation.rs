@@ -258,8 +258,10 @@ pub(super) fn check(report: &mut Report, scene: &Scene<'_>, offers: Option<&Offe
         Warning,
         "Frameworks get no offers, while others hold or decline the free resources.",
         evidence,
-        "Make all schedulers, not only those named, decline what they hold and SUPPRESS when they have no work, give the role a guarantee, \
-        or run the masters with --offer_policy=adaptive if they lack it. 'mesos explain offers FRAMEWORK' has the details.",
+        "Make all schedulers, not only those named, decline what they hold and SUPPRESS when they \
+         have no work. Or give the role a guarantee, or run the masters with \
+         --offer_policy=adaptive. 'mesos explain offers FRAMEWORK' gives the cause and the remedy \
+         for each agent.",
     );
 }
 

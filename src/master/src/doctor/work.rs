@@ -107,7 +107,7 @@ impl<'a> Work<'a> {
                 Warning,
                 "Nothing can be offered to these frameworks, although the cluster is not full.",
                 self.evidence(Cause::NoOffers),
-                "Run 'mesos explain offers FRAMEWORK' for the cause and the remedy on each agent.",
+                "'mesos explain offers FRAMEWORK' gives the cause and the remedy for each agent.",
             );
         }
         report.add(
@@ -161,7 +161,8 @@ impl<'a> Work<'a> {
             Warning,
             "Jobs no longer finish, or tasks end before they run.",
             self.evidence(Cause::Stalled),
-            "Run 'mesos task show TASK' and 'mesos task logs TASK' to see what the task waits for.",
+            "Run 'mesos task show TASK' to see what the task waits for. If the job is running, \
+             read 'mesos task logs TASK'.",
         );
         let replicas = self
             .checks()

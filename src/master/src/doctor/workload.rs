@@ -46,14 +46,14 @@ pub(super) fn hoarded_offers(report: &mut Report, scene: &Scene<'_>) {
             ))
         })
     });
-    let remedy = "Make the scheduler decline the offers it does not use. Or set --offer_timeout on the masters, longer than any scheduler needs to respond. \
-        With --offer_policy=adaptive, these offers are rescinded when another framework waits.";
     report.add(
         "offers_hoarded",
         Warning,
         "Frameworks hold offers without responding, so no other framework can use those resources.",
         evidence,
-        remedy,
+        "Make the scheduler decline the offers it does not use. Or set --offer_timeout on the \
+         masters, longer than any scheduler needs to respond. With --offer_policy=adaptive, these \
+         offers are rescinded when another framework waits.",
     );
 }
 
@@ -70,14 +70,14 @@ pub(super) fn unacknowledged_updates(report: &mut Report, state: &State) {
             overdue.count() + 1
         )))
     });
-    let remedy = "Make the scheduler acknowledge every status that has a uuid. Before you restart one that hangs, check its failover timeout: \
-        all its tasks are killed unless it returns within that time, with its framework ID.";
     report.add(
         "updates_unacknowledged",
         Warning,
         "Frameworks do not acknowledge status updates, which blocks later updates and drains.",
         evidence,
-        remedy,
+        "Make the scheduler acknowledge every status that has a uuid. Before you restart one that \
+         hangs, check its failover timeout: all its tasks are killed unless it returns within \
+         that time, with its framework ID.",
     );
 }
 
@@ -180,22 +180,22 @@ pub(super) fn reservations(report: &mut Report, state: &State, viewer: &Viewer) 
             }
         }
     }
-    let remedy = "Start a framework in that role; its scheduler may only be stopped. If no framework will need them again, \
-        release them: see 'mesos reservation --help'. Static ones are in the agent's --resources.";
     report.add(
         "reservations_unusable",
         Warning,
         "No framework can use these reservations.",
         reservations,
-        remedy,
+        "If the role is still needed, start its scheduler, which may only be stopped. If no \
+         framework will need the resources again, release them with 'mesos reservation remove'. A \
+         static reservation is part of the agent's --resources.",
     );
-    let remedy = "Start a framework in that role (with SHARED_RESOURCES for a shared volume); its scheduler may only be stopped. \
-        'mesos volume remove' deletes the data permanently, so use it only when their owner confirms that.";
     report.add(
         "volumes_unusable",
         Warning,
         "No framework can use these persistent volumes.",
         volumes,
-        remedy,
+        "If the role is still needed, start its scheduler, which may only be stopped. A shared \
+         volume needs a framework with the capability SHARED_RESOURCES. 'mesos volume remove' \
+         deletes the data permanently, so wait for the owner's confirmation.",
     );
 }

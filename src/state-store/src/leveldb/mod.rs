@@ -24,7 +24,7 @@ pub use verify::{Damage, verify};
 #[derive(Debug, thiserror::Error)]
 pub enum StorageError {
     /// A file is not as it was written. One replica of several may be given an empty directory, and catches up with
-    /// the others; otherwise restore a copy.
+    /// the others; otherwise restore a backup on all.
     #[error(transparent)]
     Damaged(#[from] Damage),
     /// The directory cannot be read or written, or another process uses it.
@@ -39,7 +39,10 @@ pub enum StorageError {
 }
 
 /// What an operator can do about damaged files.
-pub(crate) const REMEDY: &str = "restore the directory from a copy or, if a quorum of other replicas has the log, move it away and restart: the replica then catches up with the others";
+pub(crate) const REMEDY: &str = "if a quorum of the other masters votes, move this directory away \
+    and start the master, which then copies their registry. Otherwise run 'mesos registry restore' \
+    on every master. While other masters exist, never restore the directory from a copy, which \
+    lacks this master's later votes";
 
 /// Bytes that a replica sets aside: twice what is written between two compactions.
 const RESERVE: u64 = 64 << 20;

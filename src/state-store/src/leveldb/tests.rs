@@ -164,7 +164,7 @@ fn a_flipped_bit_in_any_file_is_an_error_that_names_the_file_or_changes_nothing(
                 Err(error) => {
                     errors += 1;
                     assert!(error.to_string().contains(name.as_str()), "{name} bit {bit}: {error}");
-                    assert!(error.to_string().contains("restore the directory"), "{error}");
+                    assert!(error.to_string().contains("move this directory away"), "{error}");
                 }
                 Ok((log, restored)) => {
                     harmless += 1;
