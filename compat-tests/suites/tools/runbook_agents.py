@@ -10,7 +10,7 @@ from harness import http
 from harness.breakages import FAKETIME
 from harness.long import long
 from harness.shown_output import step
-from suites.tools.support.runbook_frameworks import MASTER
+from suites.tools.support.runbook_frameworks import MASTER, size
 from suites.tools.support.runbook_site import (  # noqa: F401
     AGENT_FLAGS,
     MARKS,
@@ -20,7 +20,7 @@ from suites.tools.support.runbook_site import (  # noqa: F401
 )
 
 pytestmark = MARKS
-CHANGE_AGENT = "guides/change-agent.md"
+CHANGE_AGENT = "operate/agents.md"
 NUMBERS = [r"\b\d+(\.\d+)?[KMG]?\b"]
 FIREWALL = "INPUT -p tcp --dport 5051 -j DROP"
 
@@ -198,7 +198,8 @@ def test_a_frozen_agent_is_restarted(site):
 
 @long
 def test_a_sandbox_that_fills_the_disk_is_found(site):
-    site.start_shop().keep("db", "fallocate -l 230M dump; exec sleep 9000")
+    # The disk is in memory, which counts toward the task's limit.
+    site.start_shop().keep("db", "fallocate -l 230M dump; exec sleep 9000", resources=size(1, 512))
 
     with site.runbook("disk-full", "A running task's files are large") as page:
         page.see("see", varying=NUMBERS)

@@ -20,7 +20,7 @@ from suites.tools.support.runbook_site import (  # noqa: F401
 pytestmark = [*MARKS, long]
 BACKUP = "guides/backup.md"
 CERTIFICATES = "guides/certificates.md"
-REPLACE_MASTER = "guides/replace-master.md"
+REPLACE_MASTER = "operate/high-availability.md"
 LOG = "/var/lib/mesos/replicated_log"
 FIREWALL = "INPUT -p tcp --dport 5050 -j REJECT --reject-with tcp-reset"
 
@@ -147,7 +147,7 @@ def test_a_backup_restores_the_registry_that_most_masters_have_lost(site):
 
     with site.runbook("no-leader", "Most masters have lost the registry"):
         copy_to_the_other_masters(site, "/var/lib/mesos/registry.json")
-        for label in "stop", "restore", "start":
+        for label in "stop", "quorum", "restore", "start":
             for name in MASTERS:
                 site.follow(BACKUP, label, name)
     assert "cpus:3" in site.run("mesos quota show")

@@ -169,8 +169,9 @@ def test_a_window_with_a_wrong_address_is_scheduled_again(site):
     operate("UPDATE_MAINTENANCE_SCHEDULE", schedule={"windows": [window]})
     site.wait_finding("hosts_unmatched", "agent1")
 
-    with site.runbook("agent-unused", "A scheduled machine matches no agent"):
-        site.run("mesos maintenance cancel agent1; mesos maintenance schedule agent1 --start 24h")
+    with site.runbook("agent-unused", "A scheduled machine matches no agent") as page:
+        page.type("mesos maintenance cancel HOSTNAME=IP", **{"HOSTNAME=IP": "agent1=10.77.0.99"})
+        site.run(page.quoted("mesos maintenance schedule AGENT", AGENT="agent1") + " --start 24h")
         site.undo.callback(site.run, "mesos maintenance cancel agent1")
 
 

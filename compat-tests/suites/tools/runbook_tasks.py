@@ -24,7 +24,7 @@ def test_a_crash_loop_leads_to_the_tasks_stderr(site):
     with site.runbook("task-fails", "The command exited") as page:
         page.see("see")
         page.see("cause")
-        assert "DB_URL is not set" in page.type("mesos task logs web-3")
+        assert "DB_URL is not set" in page.type("mesos task logs web-3 --stderr")
         assert "TASK_FAILED" in page.do("log")
         shop.keep("web-4")
 
@@ -138,7 +138,7 @@ def test_a_failed_update_is_rolled_back(site):
         site.run("systemctl stop second")
         run_service("third", "--update", "sleep 9000")
         site.wait("grep 'Taking over' third.log")
-    assert "1/1" in site.run("mesos service show api")
+    site.wait("mesos service list | grep -E '^api +api +healthy +1/1'")
 
 
 def test_a_replica_with_a_volume_returns_with_its_drained_agent(site):
