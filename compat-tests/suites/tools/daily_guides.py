@@ -12,10 +12,12 @@ import pytest
 
 from formats.machine import NEW_NETWORK
 from harness import plain_image
+from harness.cluster import BIN_DIR
+from harness.hosts import ADDRESSES
 from harness.long import long
 from harness.procedures import blocks
 from harness.scripted_registry import Registry
-from harness.shown_output import step
+from harness.shown_output import step, steps
 from suites.tools.support.machines import MARKS, MASTERS, machines, site  # noqa: F401
 
 pytestmark = [*MARKS, long]
@@ -35,16 +37,24 @@ def registry_on(host):
 
 @pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))
 @pytest.mark.needs("mesos-preflight")
-def test_images_come_from_the_default_registry_a_private_one_and_a_mirror(site):
+@pytest.mark.parametrize("directory, isolation", [
+    pytest.param("/etc/mesos-agent", "cgroups/cpu,filesystem/linux", id="new"),
+    pytest.param("/etc/mesos-slave", "cgroups/cpu", id="migrated"),
+])
+def test_images_come_from_the_default_registry_a_private_one_and_a_mirror(
+    site, directory, isolation
+):
     agent = site.host("agent1")
     with registry_on(agent) as hub, registry_on(agent) as own:
         hub.publish("busybox")
         own.publish("shop/web")
         own.publish("hub/library/alpine")
         own.demand(base64.b64encode(b"mesos:PASSWORD").decode())
-        site.configure("agent1", docker_registry=f"http://{hub.address}", isolation="cgroups/cpu")
+        site.configure("agent1", docker_registry=f"http://{hub.address}", isolation=isolation)
+        agent.run(f"test -d {directory} || mv /etc/mesos-agent {directory}")
 
         with site.reading("guides/images.md") as page:
+            page.do("isolators", "agent1")
             for label in "enable", "check", "login", "private", "mirror":
                 script = page.script(label).replace("https://", "http://")
                 printed = agent.run(script.replace("registry.example", own.address))
@@ -54,7 +64,7 @@ def test_images_come_from_the_default_registry_a_private_one_and_a_mirror(site):
 
             page.do("undo", "agent1")
             site.wait_registered()
-            assert agent.run("cat /etc/mesos-agent/isolation") == "cgroups/cpu\n"
+            assert agent.run(f"cat {directory}/isolation") == "cgroups/cpu,filesystem/linux\n"
             assert "plain" in site.run("mesos run -- echo plain")
 
 
@@ -80,7 +90,10 @@ def test_an_agent_is_added_and_removed_under_a_service(site):
 def test_an_agent_changes_its_rack_with_its_task_and_then_its_id(site):
     site.start_service(1)
     before = running_tasks(site)
-    with site.reading("guides/change-agent.md") as page:
+    with site.reading("operate/agents.md") as page:
+        page.do("preflight", "agent1")
+        page.do("restart", "agent1")
+        site.wait_registered()
         page.do("allow", "agent1")
         site.wait_registered()
         process = site.pid("agent1")
@@ -100,6 +113,22 @@ def test_an_agent_changes_its_rack_with_its_task_and_then_its_id(site):
         page.do("readd", "agent1")
         site.wait_registered()
     assert [agent["id"][-2:] for agent in site.listed("agent")] == ["S1"]
+
+
+def test_an_agent_of_the_install_guide_isolates_mounts_and_survives_a_change_of_rack(machines):
+    machines.start_master()
+    machines.install_agent("agent1")
+    machines.run(step("guides/install.md", "agents").script, "agent1")
+    machines.wait_registered()
+    assert "filesystem/linux" in machines.run("curl -fsS agent1:5051/flags")
+
+    machines.start_service(1)
+    before = running_tasks(machines)
+
+    machines.write("/etc/mesos-agent/attributes/rack", "r2", "agent1")
+    machines.run("systemctl restart mesos-agent", "agent1")
+    machines.wait("mesos agent show agent1 | grep rack:r2")
+    assert running_tasks(machines) == before
 
 
 def running_tasks(site):
@@ -139,6 +168,7 @@ def grow_to_five_and_shrink(machines, page):
     page.see("check")
 
 
+@pytest.mark.needs("mesos-resolve")
 def test_a_task_and_a_quota_survive_while_masters_are_added_replaced_and_removed(machines):
     machines.start_zookeeper()
     machines.start_master(quorum=1)
@@ -147,7 +177,7 @@ def test_a_task_and_a_quota_survive_while_masters_are_added_replaced_and_removed
     before = running_tasks(machines)
     machines.run("mesos quota set web --limit cpus:3")
 
-    with machines.reading("guides/replace-master.md") as page:
+    with machines.reading("operate/high-availability.md") as page:
         machines.run(step("guides/backup.md", "backup").script + "systemctl stop mesos-master")
         copy_backup(machines)
         for label in "seed", "start":
@@ -162,8 +192,26 @@ def test_a_task_and_a_quota_survive_while_masters_are_added_replaced_and_removed
         page.see("check")
         grow_to_five_and_shrink(machines, page)
 
+        machines.run(f"ln -sf {BIN_DIR.resolve()}/mesos-resolve /usr/bin")
+        assert f"{ADDRESSES[leader_last(machines)[-1]]}:5050" in page.do("leader").split()
+
     assert "cpus:3" in machines.run("mesos quota show")
     assert running_tasks(machines) == before
+
+
+def lose_and_unpack_settings(machines, page):
+    """The archive alone must bring back what only master1 had."""
+    secrets = {"/srv/mesos-ca.key": "key", "/etc/mesos/private/ops.secret": "password"}
+    for path, text in secrets.items():
+        machines.write(path, text)
+
+    for name in MASTERS:
+        page.do("settings", name)
+    assert machines.run("stat -c %a mesos-settings.tar.gz") == "600\n"
+
+    machines.run("rm -r /etc/mesos* /etc/default/mesos* .mesos mesos-ca.key")
+    page.do("unpack")
+    assert {path: machines.run(f"cat {path}").strip() for path in secrets} == secrets
 
 
 def test_a_task_survives_a_restore_and_its_undoing(machines):
@@ -177,9 +225,12 @@ def test_a_task_survives_a_restore_and_its_undoing(machines):
         page.do("backup")
         copy_backup(machines)
         machines.run("mesos quota set web --limit cpus:2")
+        lose_and_unpack_settings(machines, page)
+        # A new package has this quorum.
+        machines.configure("master3", quorum=1)
 
-        for change, limit in ("restore", "cpus:3"), ("undo", "cpus:2"):
-            for label in "stop", change, "start":
+        for change, limit in (["quorum", "restore"], "cpus:3"), (["undo"], "cpus:2"):
+            for label in "stop", *change, "start":
                 for name in MASTERS:
                     page.do(label, name, varying=[r"old-[\d-]+"])
             page.see("check")
@@ -208,6 +259,31 @@ def test_prometheus_scrapes_all_daemons_and_old_logs_are_deleted(machines):
         old = machines.run("realpath /var/log/mesos/mesos-agent.INFO", "agent1").strip()
         machines.run(f"touch -d '15 days ago' {old}; systemctl start mesos-agent", "agent1")
         machines.wait(f"test ! -e {old}", "agent1")
+
+
+def test_a_certificate_is_created_for_a_new_machine_and_another_is_renewed(machines):
+    create = steps("operate/tls-and-acls.md")[0].script
+    machines.run("rmdir /etc/mesos/private\n" + create.replace("-days 365 ", "-days 10 "))
+    settings = ["ENABLED=true", "SUPPORT_DOWNGRADE=true"]
+    for file in "key", "cert", "ca":
+        settings.append(f"{file.upper()}_FILE=/etc/mesos/private/{file}.pem")
+    machines.write("/etc/default/mesos-master", "\n".join(f"LIBPROCESS_SSL_{s}" for s in settings))
+    machines.start_master()
+
+    with machines.reading("guides/certificates.md") as page:
+        page.do("create")
+        page.do("names")
+        page.do("renew")
+        page.do("reload")
+        renewed = machines.run("openssl x509 -noout -enddate -in /etc/mesos/private/cert.pem")
+        machines.wait(f"{page.script('check').strip()} | grep -F '{renewed.strip()}'")
+        page.see("check", varying=[r"(?<=notAfter=).*"])
+        machines.run(page.script("renew").replace("cd /etc/mesos/private", "cd ~/agent3"))
+
+    ca = "/etc/mesos/private/ca.pem"
+    machines.run(f"openssl x509 -noout -checkend {300 * 86400} -in /etc/mesos/private/cert.pem")
+    machines.run(f"curl -fsS --cacert {ca} https://master1:5050/health")
+    machines.run(f"openssl verify -CAfile {ca} -verify_ip {ADDRESSES['agent3']} ~/agent3/cert.pem")
 
 
 def test_a_password_is_rotated_under_a_service_and_then_revoked(machines):
