@@ -225,12 +225,14 @@ def test_old_logs_that_fill_the_disk_are_deleted(site):
 def test_a_read_only_disk_is_remounted(site):
     site.add_agent()
     agent_id = site.agent_id("agent2")
-    site.wait("mount -o remount,ro /var/lib/mesos", "agent2")
+    # Only the kernel can make a file system read-only while files are open for writing.
+    site.run("mount --bind -o ro /var/lib/mesos /var/lib/mesos", "agent2")
+    site.undo.callback(site.run, "umount --lazy /var/lib/mesos", "agent2")
     site.wait_finding("disk_read_only", "agent2")
 
     with site.runbook("disk-full", "The disk is read-only") as page:
         page.type("mesos agent deactivate AGENT", AGENT="agent2")
-        site.run("mount -o remount,rw /var/lib/mesos", "agent2")
+        site.run("mount -o remount,bind,rw /var/lib/mesos", "agent2")
         page.type("mesos agent reactivate AGENT", AGENT="agent2")
 
     shop = site.start_shop()

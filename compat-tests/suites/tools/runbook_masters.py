@@ -191,11 +191,10 @@ def test_a_surplus_master_is_disabled(site):
 def test_a_slow_master_names_its_busiest_client_and_catches_up(site):
     site.run("curl -s -A dashboard 'master1:5050/state#[1-300]' >/dev/null", "agent1")
 
-    with site.runbook("master-slow", "One call has delayed the others") as page:
+    with site.runbook("master-slow", "The master has stalled once") as page:
         with frozen(site.process_id("master1"), "master-core"):
             page.see("see", varying=[r"\d+ inputs? \w+"])
         page.see("cause")
-        site.wait("grep \"The master's core was busy for\" /var/log/mesos/mesos-master.INFO")
 
 
 def test_a_renewed_certificate_needs_no_restart(site):

@@ -142,8 +142,12 @@ def test_a_misspelled_whitelist_is_corrected_without_a_restart(site):
         site.write("/etc/mesos/whitelist", "agent-1", name)
     site.change_masters(whitelist="file:///etc/mesos/whitelist")
 
-    with site.runbook("agent-unused", "The agent is not on the whitelist") as page:
+    with site.runbook(
+        "agent-unused", "The agent is not on the whitelist", "The agent is meant to be idle"
+    ) as page:
         page.see("see")
+        report = site.attempt(f"mesos doctor {page.quoted('--ignore agents_unused')}")
+        assert "hosts_unmatched:" in report and "agents_unused:" not in report
         assert "active" in page.type("mesos agent show agent1")
         assert "Added agent" in page.do("log")
         path = page.type("cat /etc/mesos-master/whitelist").strip().removeprefix("file://")
@@ -227,3 +231,18 @@ def test_a_volume_waits_for_its_scheduler_and_is_then_removed(site):
     with site.runbook("reservations-unused", "The role is no longer needed") as page:
         page.do("fix")
     site.wait(f"test ! -e {directory}", "agent1")
+
+
+def test_a_static_reservation_is_removed_from_the_agents_resources(site):
+    site.change("/etc/mesos-slave/resources", "cpus:3;cpus(db):1;mem:4096", "agent2")
+    site.add_agent()
+    agent_id = site.agent_id("agent2")
+    site.wait_finding("reservations_unusable", "agent2")
+
+    with site.runbook("reservations-unused", "The reservation is static"):
+        site.undo.callback(site.run, "rm /etc/default/mesos-agent", "agent2")
+        site.follow("operate/agents.md", "allow", "agent2")
+        site.agent_id("agent2")
+        site.write("/etc/mesos-slave/resources", "cpus:4;mem:4096", "agent2")
+        site.run("systemctl restart mesos-agent", "agent2")
+        assert site.agent_id("agent2") == agent_id

@@ -121,6 +121,22 @@ def test_a_service_with_an_unhealthy_replica_recovers(site):
         site.run("rm web-2", "agent1")
 
 
+def test_a_slow_replica_survives_its_start_with_a_longer_grace_period(site):
+    def health_check(grace):
+        timing = {"delay_seconds": 0, "interval_seconds": 1, "grace_period_seconds": grace}
+        return {"type": "COMMAND", "command": {"value": "test -e ready"}} | timing
+
+    shop = site.start_shop()
+    slow_start = "sleep 20; touch ready; exec sleep 9000"
+    for name in "web-1", "web-2", "web-3":
+        assert shop.run(name, slow_start, health_check=health_check(0))["state"] == "TASK_KILLED"
+    site.wait_finding("crash_loop", "web")
+
+    with site.runbook("service-unhealthy", "Replicas are killed while they start"):
+        shop.keep("web-4", slow_start, health_check=health_check(300))
+        site.wait("mesos task list | grep 'web-4 .* healthy'")
+
+
 def test_a_failed_update_is_rolled_back(site):
     def run_service(unit, options, command):
         service = f"--name api --replicas 1 --cpus 0.1 --mem 64 --health-cmd true {options}"
@@ -232,3 +248,5 @@ def test_a_refused_role_is_allowed_in_the_acls(site):
     with site.runbook("scheduler-refused", "The principal is not authorized"):
         site.reload_acls({})
         site.wait("mesos run --name shop --role web -- true")
+        site.spawn("shop", "exec mesos run --name shop --role web -- sleep 9000")
+    site.run("systemctl stop shop")

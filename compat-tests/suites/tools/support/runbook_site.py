@@ -71,7 +71,7 @@ ISOLATION = "cgroups/cpu,cgroups/mem,filesystem/linux"
 POWER_FAILURE = """
 systemctl stop mesos-agent
 cat /sys/fs/cgroup/freezer/mesos/*/cgroup.procs | xargs -r kill -KILL
-findmnt -Rrno TARGET /var/lib/mesos | tail -n +2 | tac | xargs -r umount --lazy
+findmnt -rno TARGET | grep -E '^(/var/lib|/run)/mesos/' | tac | xargs -r umount --lazy
 rm -rf /run/mesos
 boot_id=$(mktemp)
 cat /proc/sys/kernel/random/uuid >$boot_id

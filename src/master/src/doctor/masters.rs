@@ -118,7 +118,8 @@ pub(super) fn check(report: &mut Report, doctor: &Doctor, survey: &Survey, state
         Critical,
         "No master leads. Tasks keep running, but none can start.",
         cause,
-        "Fix the other findings about masters first. If there are none, read the log of the elected master.",
+        "Fix the other findings about masters first. If there are none, read the log of the \
+         master that the finding names.",
     );
     match survey.members.quorum {
         Some(_) if survey.members.replicas.is_empty() => report

@@ -40,8 +40,8 @@ mod tests {
     #[test]
     fn a_page_that_is_not_installed_gets_no_invented_path() {
         assert_eq!(
-            locate_in([CRATE], "docs/a.md"),
-            "docs/a.md (the packages install it in /usr/share/doc/mesos)"
+            locate_in([CRATE], "a.md"),
+            "a.md (the packages install it in /usr/share/doc/mesos)"
         );
     }
 }
