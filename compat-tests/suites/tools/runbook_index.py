@@ -1,4 +1,4 @@
-"""Every finding and alert leads to a runbook that agrees with doctor, and whose remedies are tested."""
+"""Every finding and alert has a runbook, which agrees with doctor and has tested remedies."""
 
 import ast
 import re
@@ -103,7 +103,7 @@ def test_every_sentence_of_doctors_remedies_stands_in_the_runbook():
 
 
 def readings():
-    """For each `with site.runbook(NAME, REMEDY...)`: the name, the remedies, and the block's strings."""
+    """The name, the remedies and the strings of each block `with site.runbook(NAME, REMEDY...)`."""
     for suite in REPOSITORY.glob("compat-tests/suites/tools/runbook_*.py"):
         for node in ast.walk(ast.parse(suite.read_text())):
             call = node.items[0].context_expr if isinstance(node, ast.With) else None

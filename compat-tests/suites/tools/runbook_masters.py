@@ -249,7 +249,8 @@ def test_a_repaired_plugin_is_restarted_by_the_master(site):
     working = "exec /usr/libexec/mesos/mesos-strict-priority"
     install(working)
     module = {"name": "priority", "parameters": [{"key": "role:web", "value": "1"}]}
-    site.change("/etc/mesos-master/modules", modules({"file": "/opt/priority", "modules": [module]}))
+    library = {"file": "/opt/priority", "modules": [module]}
+    site.change("/etc/mesos-master/modules", modules(library))
     site.change("/etc/mesos-master/allocator", "priority")
     site.restart_masters()
     site.wait("grep 'is ready' /var/log/mesos/mesos-master.INFO")
@@ -278,7 +279,8 @@ def test_descriptors_are_freed_by_the_client_and_added_by_the_unit(site):
     # The master would close connections that have sent nothing.
     request = r"POST /health HTTP/1.1\r\nHost: master1\r\nContent-Length: 0\r\n\r\n"
     send = f"exec {{fd}}<>/dev/tcp/master1/5050; printf '{request}' >&$fd; read -r <&$fd"
-    site.write("/srv/client", f"for _ in $(seq 820); do {send}; done; echo all; sleep 900", "agent1")
+    client = f"for _ in $(seq 820); do {send}; done; echo all; sleep 900"
+    site.write("/srv/client", client, "agent1")
     site.spawn("client", "bash client", "agent1")
     site.wait("grep all client.log", "agent1")
 
@@ -300,7 +302,8 @@ def test_logging_resumes_when_its_disk_has_room_again(site):
     site.run("mount -t tmpfs -o size=1m logs /var/log/mesos")
     site.undo.callback(site.run, "umount --lazy /var/log/mesos")
     site.restart_masters()
-    site.attempt("cat /dev/zero >/var/log/mesos/old; curl -s 'master1:5050/state?[1-50]' >/dev/null")
+    site.attempt("cat /dev/zero >/var/log/mesos/old")
+    site.run("curl -s 'master1:5050/state?[1-50]' >/dev/null")
 
     with site.runbook("log-lines-lost", "The disk is full") as page:
         page.see("see", varying=[r"\b[1-9]\d*$"])

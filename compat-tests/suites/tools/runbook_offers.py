@@ -1,4 +1,4 @@
-"""The runbooks for offers, quota and reservations: each outage is caused, diagnosed and repaired."""
+"""The runbooks for offers and roles: each outage is caused, diagnosed and repaired."""
 
 # ruff: noqa: F811
 

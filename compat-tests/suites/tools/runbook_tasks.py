@@ -134,7 +134,7 @@ def test_a_slow_replica_survives_its_start_with_a_longer_grace_period(site):
 
     with site.runbook("service-unhealthy", "Replicas are killed while they start"):
         shop.keep("web-4", slow_start, health_check=health_check(300))
-        site.wait("mesos task list | grep 'web-4 .* healthy'")
+        site.wait("mesos task list -o wide | grep 'web-4 .* healthy'")
 
 
 def test_a_failed_update_is_rolled_back(site):

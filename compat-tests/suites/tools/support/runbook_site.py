@@ -118,7 +118,7 @@ class Site:
         machine = self.stack.enter_context(machines.boot(name, [self.package.parent], systemd=True))
         self.machines[name] = machine
         if name not in MASTERS:
-            machine.run("mkdir /var/lib/mesos; mount -t tmpfs -o size=256m,mode=755 d /var/lib/mesos")
+            machine.run("mount -t tmpfs -o X-mount.mkdir,size=256m,mode=755 disk /var/lib/mesos")
         machine.run(f"dpkg -i {self.package}")
 
         machine.write(
@@ -354,7 +354,7 @@ class SharedSite:
 
 @pytest.fixture(scope="module")
 def shared_site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SharedSite]:
-    """The machines keep their files in memory, so a small program replaces each that is not used."""
+    """The machines keep their files in memory, so /bin/true replaces each unused program."""
     programs, output = tmp_path_factory.mktemp("programs"), tmp_path_factory.mktemp("package")
     for name in packages.PROGRAMS:
         (programs / name).symlink_to(BIN_DIR / name if name in USED_PROGRAMS else "/bin/true")

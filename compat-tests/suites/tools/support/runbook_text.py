@@ -26,7 +26,8 @@ def remedies(page: Path) -> dict[str, str]:
 
 
 def code_spans(text: str) -> list[str]:
-    return [" ".join(span.split()) for span in re.findall("`([^`]+)`", re.sub(CODE_BLOCK, "", text))]
+    spans = re.findall("`([^`]+)`", re.sub(CODE_BLOCK, "", text))
+    return [" ".join(span.split()) for span in spans]
 
 
 def clauses(text: str) -> list[str]:

@@ -234,7 +234,9 @@ pub(super) fn dead_agents(report: &mut Report, doctor: &Doctor, scene: &Scene<'_
         "dead_agents",
         Warning,
         "The master has no contact with agents. Their tasks may still be running.",
-        away.map(|agent| disconnected(scene, agent)).chain(awaited).chain(unreachable),
+        away.map(|agent| disconnected(scene, agent))
+            .chain(awaited)
+            .chain(unreachable),
         "If the agent has stopped, run 'systemctl start mesos-agent' on its machine, and keep its \
          work directory. Executors end their tasks when the agent has been away for \
          --recovery_timeout, by default 15 minutes. If the agent runs, check the network. Run \

@@ -301,12 +301,12 @@ pub(super) fn versions(report: &mut Report, daemons: &[Daemon<'_>]) {
             )
         });
     report.add(
-            "version_skew",
-            Warning,
-            "Daemons run different versions.",
-            evidence,
-            "Finish the upgrade, the migration or the rollback, one machine at a time.",
-        );
+        "version_skew",
+        Warning,
+        "Daemons run different versions.",
+        evidence,
+        "Finish the upgrade, the migration or the rollback, one machine at a time.",
+    );
 }
 
 fn certificates(report: &mut Report, daemons: &[Daemon<'_>], now: f64) {

@@ -162,9 +162,17 @@ fn check_votes(
     let unreachable = with_replica("silent").filter(|master| master.key != own);
     report.add(
         "masters_unreachable",
-        if voting < quorum || report.leader.is_none() { Critical } else { Warning },
+        if voting < quorum || report.leader.is_none() {
+            Critical
+        } else {
+            Warning
+        },
         "Masters have a ZooKeeper session, but do not reply to this master.",
-        unreachable.map(|master| master.evidence(format!("ZooKeeper lists {master}, but {own} gets no reply from its replica"))),
+        unreachable.map(|master| {
+            master.evidence(format!(
+                "ZooKeeper lists {master}, but {own} gets no reply from its replica"
+            ))
+        }),
         "Check that firewalls and TLS settings let the masters connect to each other's ports in \
          both directions, and read those masters' logs. If a master's process is frozen, run \
          'systemctl restart mesos-master' on its machine. A master that has died is listed until \
@@ -218,11 +226,9 @@ fn check_votes(
     }
 }
 
-const TOO_FEW_RUNNING: &str =
-    "Start the missing masters with their work directories. A new cluster needs all its masters \
+const TOO_FEW_RUNNING: &str = "Start the missing masters with their work directories. A new cluster needs all its masters \
      once. Only if most masters have lost the registry, use 'mesos registry restore'.";
-const TOO_MANY_EMPTY: &str =
-    "Empty replicas can copy the registry only from a quorum. Keep the work directories of the \
+const TOO_MANY_EMPTY: &str = "Empty replicas can copy the registry only from a quorum. Keep the work directories of the \
      voting masters. If other masters with the registry exist, start them. Only if most masters \
      have lost the registry, use 'mesos registry restore'. Without a backup, stop all masters, \
      start one voting master alone with --quorum=1, save its registry with 'mesos registry \
