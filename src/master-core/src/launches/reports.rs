@@ -162,7 +162,7 @@ impl Launches {
     }
 
     /// A new leader can readmit an agent with a delayed report. The agent confirms only the answer
-    /// to a current one, whose further tasks nobody has reported as lost.
+    /// to a current one, whose further tasks this leader has not given up.
     fn completes_recovery(&self, report: &Report<'_>) -> bool {
         let record = self.agents.get(&report.agent.id);
         report.is_newer
