@@ -40,6 +40,16 @@ SCALARS = {1: "number", 4: "number", 5: "number", 8: "boolean", 9: "string", 13:
 PREFACE = """\
 Read [Using the HTTP APIs](http.md) first: it explains the realms, the ACL lines and the variables in the examples. Later examples build on earlier
 ones in their section, and **some kill tasks or delete data**. `scripts/lint --fix` generates this page."""
+#: The realm of an entry that names none.
+USUAL_REALMS = {"endpoints": "readonly", "calls": "readwrite"}
+DEFAULTS = """\
+Unless an entry says otherwise, its realm is `mesos-{daemon}-{realm}`, it needs no
+[ACL](../operate/acls.md), and its example returns the status 200."""
+#: Both daemons have the entries of this section, so only the master's pages print them.
+SHARED_SECTION = "The daemon"
+SHARED_NOTE = """\
+The agent has [the same {kind} as the master](master-{kind}.md#the-daemon), with the same ACLs.
+Write `$AGENT` for `$MASTER`, and `mesos-agent` for `mesos-master` in the realms."""
 
 
 @dataclasses.dataclass
@@ -101,7 +111,7 @@ def scheduler_acl() -> str:
 def acl(entry: Entry) -> str:
     path = entry.name.partition(" ")[2]
     if path == "/api/v1":
-        return "That of the call."
+        return "Each call has its own ACLs."
     if path == "/api/v1/scheduler":
         return scheduler_acl()
     routes = [route for route in ROUTES[entry.daemon] if route.bare_name == (entry.acl_route or entry.name)]
@@ -111,7 +121,7 @@ def acl(entry: Entry) -> str:
     required = acl_routes.required(routes, entry.acl_route or entry.name)
     filters = dict.fromkeys(need for route in routes for need in route.needs.split() if need not in required)
     sentences = [f"Requires {'; '.join(variants)}."] if variants else []
-    return " ".join(sentences + ([f"Filtered by {code(filters)}."] if filters else [])) or "None."
+    return " ".join(sentences + ([f"Filtered by {code(filters)}."] if filters else []))
 
 
 def example(entry: Entry) -> str:
@@ -130,12 +140,17 @@ def facts(entry: Entry) -> Iterator[str]:
     if entry.parameters:
         yield f"{'Parameters' if entry.name.startswith('GET ') else 'Body'}: {entry.parameters}."
     if request := fields(entry, "Call"):
-        yield f"Fields of `{entry.name.lower()}`: {', '.join(map(describe, request))}."
+        yield f"Fields: {', '.join(map(describe, request))}."
     if response := fields(entry, "Response"):
         yield f"Response: `{entry.name.lower()}` with {code(field.name for field in response)}."
-    realm = "readwrite" if entry.is_call else entry.realm
-    yield f"Realm: {realm if realm == 'none' else f'`mesos-{entry.daemon}-{realm}`'}. Status: {entry.status}."
-    yield f"[ACL](../operate/acls.md): {acl(entry)}"
+    if entry.realm == "none":
+        yield "Realm: none."
+    elif entry.realm != USUAL_REALMS["endpoints"]:
+        yield f"Realm: `mesos-{entry.daemon}-{entry.realm}`."
+    if entry.status != 200:
+        yield f"Status: {entry.status}."
+    if needed := acl(entry):
+        yield needed
 
 
 def render(entry: Entry) -> str:
@@ -145,12 +160,24 @@ def render(entry: Entry) -> str:
     words |= {"ALSO": code(entry.also)} if entry.also else {}
     # Markdown would print /__processes__ in bold, without its underscores.
     title = entry.name.replace("__", r"\_\_")
-    return re.sub(r"<([A-Z]+)>", lambda word: words[word[1]], f"### {title}\n\n{text}\n\n{items}\n\n```sh\n{example(entry)}\n```")
+    parts = [f"### {title}", text, items, f"```sh\n{example(entry)}\n```"]
+    return re.sub(r"<([A-Z]+)>", lambda word: words[word[1]], "\n\n".join(filter(None, parts)))
 
 
-def link(entry: Entry) -> str:
+def is_on_masters_page(daemon: str, section: str) -> bool:
+    return daemon == "agent" and section == SHARED_SECTION
+
+
+def shared_note(kind: str, entries: list[Entry]) -> str:
+    for entry in entries:
+        if acl(entry) != acl(dataclasses.replace(entry, daemon="master")):
+            sys.exit(f"{entry.name} has other ACLs on the agent: move it out of '{SHARED_SECTION}'")
+    return SHARED_NOTE.format(kind=kind)
+
+
+def link(entry: Entry, target: str) -> str:
     anchor = re.sub(r"[^\w -]", "", entry.name).lower().replace(" ", "-")
-    return f"[`{entry.name}`](#{anchor})"
+    return f"[`{entry.name}`]({target}#{anchor})"
 
 
 def page(daemon: str, kind: str) -> str:
@@ -160,10 +187,17 @@ def page(daemon: str, kind: str) -> str:
     names = {name for entries in data.values() for name in entries}
     if kind == "calls" and (odd := names ^ set(types(f"mesos.v1.{daemon}.Call"))):
         sys.exit(f"{daemon}-calls.toml and the schema differ in {', '.join(sorted(odd))}")
-    index = [f"| {section} | {', '.join(map(link, entries))} |" for section, entries in sections.items()]
-    parts = [f"# {title}", introduction, PREFACE, "\n".join([f"| Topic | {kind.capitalize()} |", "|---|---|", *index])]
+
+    index, body = [f"| Topic | {kind.capitalize()} |", "|---|---|"], []
     for section, entries in sections.items():
-        parts += [f"## {section}", *map(render, entries)]
+        is_shared = is_on_masters_page(daemon, section)
+        target = f"master-{kind}.md" if is_shared else ""
+        index.append(f"| {section} | {', '.join(link(entry, target) for entry in entries)} |")
+        body.append(f"## {section}")
+        body += [shared_note(kind, entries)] if is_shared else map(render, entries)
+
+    defaults = DEFAULTS.format(daemon=daemon, realm=USUAL_REALMS[kind])
+    parts = [f"# {title}", introduction, PREFACE, defaults, "\n".join(index), *body]
     return "\n\n".join(parts) + "\n"
 
 

@@ -21,6 +21,8 @@ RULES = ("Each flag can also be set as an environment variable MESOS_NAME; the c
          "A value file://PATH is replaced by that file's contents.")
 #: Their defaults depend on who asks, and where.
 BY_MACHINE = {"launcher", "runtime_dir"}
+#: How `--help` marks a flag that does nothing, before the reason.
+WITHOUT_EFFECT = "Accepted, but without effect: "
 
 
 @dataclasses.dataclass
@@ -45,6 +47,20 @@ def declared(program: pathlib.Path) -> list[Flag]:
     return flags
 
 
+def without_effect(flags: list[Flag]) -> list[str]:
+    """One row for each reason. What these flags do in Apache Mesos is left to `--help`."""
+    names: dict[str, list[str]] = {}
+    for flag in flags:
+        if found := re.search(rf"{WITHOUT_EFFECT}(.*?\.)(?: (Since .*))?$", flag.text):
+            since = f" ({found[2].removesuffix('.')})" if found[2] else ""
+            names.setdefault(found[1], []).append(f"`--{flag.name}`{since}")
+
+    lines = ["", "## Flags without effect", "", "| Accepted flags | Reason |", "|---|---|"]
+    for reason, group in names.items():
+        lines.append(f"| {', '.join(dict.fromkeys(group))} | {reason[0].upper()}{reason[1:]} |")
+    return lines
+
+
 def markdown(programs: pathlib.Path) -> str:
     master, agent = declared(programs / "mesos-master"), declared(programs / "mesos-agent")
     parts = {
@@ -56,9 +72,11 @@ def markdown(programs: pathlib.Path) -> str:
     for title, flags in parts.items():
         lines += ["", f"## {title}", "", "| Flag | Description |", "|---|---|"]
         for flag in flags:
+            if WITHOUT_EFFECT in flag.text:
+                continue
             forms = ", ".join(f"`{form.removesuffix('=VALUE')}`" for form in flag.forms)
             lines.append("| {} | {} |".format(forms, flag.text.replace("|", r"\|")))
-    return "\n".join(lines)
+    return "\n".join(lines + without_effect(master + agent))
 
 
 def man_page(name: str, flags: list[Flag]) -> str:

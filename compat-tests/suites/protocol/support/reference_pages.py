@@ -17,6 +17,7 @@ DIRECTORY = REPOSITORY / "docs/reference"
 
 @dataclasses.dataclass
 class Entry:
+    usual_realm: str
     section: str
     name: str
     text: str
@@ -31,11 +32,11 @@ class Entry:
 
     @property
     def status(self) -> int:
-        return int(self.find(r"Status: (\d+)"))
+        return int(self.find(r"Status: (\d+)")) if "Status: " in self.text else 200
 
     @property
     def realm(self) -> str:
-        return self.find(r"Realm: `?([\w-]+)")
+        return self.find(r"Realm: `?([\w-]+)") if "Realm: " in self.text else self.usual_realm
 
     @property
     def path(self) -> str:
@@ -46,10 +47,28 @@ class Entry:
         return "Not in Apache Mesos." in self.text
 
 
-def entries(page: str) -> list[Entry]:
+def read_page(page: str) -> str:
+    """The text of a page, with the master's entries where an agent's page refers to them."""
     source = (DIRECTORY / f"{page}.md").read_text().replace(r"\_", "_")
+    if page.startswith("master"):
+        return source
+
+    heading = "\n## The daemon\n"
+    own, note = source.split(heading)
+    (master_page,) = re.findall(r"\]\((master-\w+)\.md#the-daemon\)", note)
+    _, shared = read_page(master_page).split(heading)
+    return own + heading + shared.replace("$MASTER", "$AGENT").replace("mesos-master", "mesos-agent")
+
+
+def entries(page: str) -> list[Entry]:
+    source = read_page(page)
+    (realm,) = re.findall(r"says otherwise, its realm is `([\w-]+)`", source)
     sections = [section.split("\n### ") for section in source.split("\n## ")[1:]]
-    return [Entry(title.strip(), *text.split("\n", 1)) for title, *texts in sections for text in texts]
+    return [
+        Entry(realm, title.strip(), *text.split("\n", 1))
+        for title, *texts in sections
+        for text in texts
+    ]
 
 
 class Shell:
