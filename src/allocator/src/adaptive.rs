@@ -9,6 +9,30 @@
 //! | Headroom is kept on the emptiest agents | [`headroom`] |
 //! | Quota cuts offers from intact agents first, and full agents are listed first | `round` |
 //! | A role's quota applies to its subroles | `quota` |
+//!
+//! The master cannot see a framework's queue, so the policy guesses from the framework's calls. A
+//! wrong guess costs time or capacity, but no running task. The guesses are that a framework:
+//!
+//! * has no work if it has not subscribed, revived or launched for 60 s. It still gets turns, but
+//!   no offer is rescinded for it.
+//! * has work if it made such a call within 60 s. If not, a holder loses one agent for nothing, and
+//!   more if the calls continue.
+//! * does not want the offers that it keeps declining. It regains its place within 60 s, and keeps
+//!   its place for larger offers.
+//! * may need a larger offer if it leaves offers unused. If not, its turns leave resources idle,
+//!   and delay others on those agents.
+//! * is content with small offers if it launched on its last offer. It gets turns again with its
+//!   next decline, and always if it has `min_allocatable_resources`.
+//! * needs a turn most if it has the smallest share. The others get every second turn, and the
+//!   agents that this framework declines.
+//! * has a backlog if it responds after 250 ms. Its offers wait for the next interval, or for the
+//!   end of its turn.
+//! * will not use an offer that it holds while another waits. If it does, one launch is dropped,
+//!   and the framework gets twice the time.
+//! * has large enough offers if it holds its share or its guarantee in them. Held offers do not
+//!   count against it in its turns, but still count toward a limit.
+//! * will need whole agents if it leaves a guarantee unused. Other roles get those agents in every
+//!   16th interval.
 
 mod backoff;
 mod habit;

@@ -15,6 +15,9 @@
 //! | `preview` | What should the operator know beforehand? |
 //! | `replacement` | Has each replica that this run stopped been replaced? |
 //! | `history` | Has each undeclared replica that another drain stopped been replaced? |
+//!
+//! Each module lists its inferences. One that can cost more than time also needs a precaution under
+//! "Wrong guesses" in docs/guides/patch-machines.md.
 
 mod groups;
 mod history;

@@ -31,6 +31,24 @@
 //! A rolling [`drain`] has stricter rules of its own, because it acts on the result.
 //!
 //! A result describes one moment. A caller that can wait repeats the comparison until it passes or time is up.
+//!
+//! Doctor, `mesos service` and the gate share these inferences:
+//!
+//! * A task's name shows its service. If not, reports merge or split services until they have
+//!   labels.
+//! * Without a declared count, a replica that was killed on request is not wanted, so it is not
+//!   reported as missing.
+//! * Without a declared count, a later launch replaces a lost replica. Doctor reports that launch
+//!   if it fails, and the gate waits until it is healthy.
+//! * A running task without a Mesos health check works. Text calls it "running", not "healthy".
+//! * Failures that have paused for long enough are over. The next failure brings the finding back.
+//!   The gate also requires a working replica that started after the snapshot.
+//! * An unlikely run of failures is a fault, and tasks that fail on only one agent show that
+//!   agent's fault. A wrong guess gives a false finding, or stops the gate.
+//! * A launch that fails as its agent registers was interrupted. The next failure makes the gate
+//!   undecided.
+//! * A job that runs much longer than the others hangs. A false `work_stalled` does not stop the
+//!   gate.
 
 mod baseline;
 mod check;

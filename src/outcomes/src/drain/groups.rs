@@ -1,4 +1,25 @@
 //! Each set of tasks that may be the replicas of one service. A task is usually in several.
+//!
+//! Inferences, and what a wrong one costs:
+//!
+//! * Names that differ only in numbers are one service. Each narrower grouping with several
+//!   replicas is protected too: `redis-6379-0` belongs to `redis`, `redis-6379` and its own name. A
+//!   lone `redis-6379` beside `redis-6380` is interrupted without a warning.
+//! * Equal names in several frameworks are replicas, unless they declare a count. Each framework's
+//!   tasks are protected too. The command may wait in vain, and name `--ignore`.
+//! * Numbered tasks without a health check, such as `task-0`, are unrelated across frameworks. They
+//!   can therefore stop together.
+//! * Different names are different services, and each is awaited as a single replica. Those on one
+//!   agent stop together, after a warning.
+//! * Equal names in one framework are one service, whose total is restored. If they are two
+//!   services, one can lose all replicas until then.
+//! * One live task is a single replica. It is still protected if another was lost while it ran, in
+//!   the last 24 hours, and the leader remembers that. A much later launch that soon crashed counts
+//!   for 10 minutes.
+//! * A finished task shows a job. For a service, the command waits in vain, and then protects the
+//!   tasks as a service.
+//! * Without a finished task, it is a service. A job gets a short time, and a single longer job is
+//!   killed, after a warning.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 

@@ -1,5 +1,9 @@
 //! The undeclared replicas that earlier or concurrent drains have stopped. They are read from the
 //! cluster, so a run can be resumed on any machine.
+//!
+//! A launch after an earlier drain is taken for a replacement. Each launch counts once, and the
+//! last stable replica is never drained. A resumed drain overlooks a missing replica that the
+//! leader has forgotten, or one without a health check that a custom executor reported as finished.
 
 use std::collections::HashMap;
 

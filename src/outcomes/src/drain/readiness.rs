@@ -1,4 +1,16 @@
 //! What must hold before agents are drained. A drain cannot be canceled.
+//!
+//! Inferences, and what a wrong one costs:
+//!
+//! * A replica elsewhere keeps running. It does not count if its agent is disconnected, draining,
+//!   or was just deactivated by somebody else. If at most three agents remain, the command asks
+//!   them directly. If it cannot reach agents, a frozen or partitioned agent counts until the
+//!   leader notices.
+//! * One remaining replica keeps a service up. A service that needs a majority can pause.
+//! * The scheduler replaces a task. Nothing is stopped while the scheduler is away. If it launches
+//!   nothing, the command stops after one group of agents.
+//! * The leader shows all tasks. The command waits while agents reregister, or while the metrics
+//!   show that tasks are hidden.
 
 use std::collections::BTreeSet;
 

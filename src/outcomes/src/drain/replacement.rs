@@ -1,4 +1,19 @@
 //! Whether the services that this run has displaced have as many stable replicas as before.
+//!
+//! Inferences, and what a wrong one costs:
+//!
+//! * A job that finishes after half its usual time replaces a killed job. A service without a
+//!   health check that keeps exiting with 0 then loses replicas, but not its last.
+//! * A replica that was killed on request and not relaunched is not wanted. Displaced replicas are
+//!   still awaited, and the last one is not drained.
+//! * If a scheduler kills a replacement and launches another, the command waits for the new task.
+//!   Without a Mesos health check, that kill counts as a crash.
+//! * A service that declares no count was scaled down if no launch follows a kill within the time
+//!   that a replica needs to become stable. After a later launch, the command waits for the earlier
+//!   number of replicas again.
+//! * An ended framework needs no replacement. A displaced service with several health-checked
+//!   replicas is still awaited in another framework, until the command exits. So is one with a
+//!   replica in each of several frameworks. Other services can end with a drained scheduler.
 
 use std::collections::{BTreeSet, HashSet};
 

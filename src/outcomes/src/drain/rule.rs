@@ -2,6 +2,13 @@
 //!
 //! So a healthy replica leaves only when the count is stable, and there is room for all that must
 //! leave. A sick replica leaves first, because its loss costs nothing.
+//!
+//! Only the service's own framework counts, so another team's service of the same name has no
+//! effect. If that framework ends, the command waits for as many replicas in its successor.
+//!
+//! If an agent is already deactivated or drained, an earlier drain is taken to have stopped each
+//! declared replica that was killed there on request in the last 24 hours. If that is wrong, the
+//! command only waits for that service's count, and for room for the agent's tasks.
 
 use proto::mesos::TaskState::{TaskFinished, TaskKilled, TaskKilling};
 use proto::mesos::task_status::Reason;

@@ -1,4 +1,10 @@
 //! For how long each task has been healthy without a break, by the observer's clock.
+//!
+//! Inferences, and what a wrong one costs:
+//!
+//! * A healthy replacement stays healthy. A later failure stops the command before its next agent,
+//!   but all replacements can fail after the command has ended.
+//! * A task was healthy between two readings. A new status restarts `--min-healthy`.
 
 use std::collections::HashMap;
 

@@ -2,6 +2,10 @@
 //!
 //! [`trial`] decides, and [`session`] talks to the leader. The framework has no failover timeout, so the leader removes it
 //! and its tasks even if this program is killed.
+//!
+//! Without the canary, the gate only infers that new masters and reregistered agents can launch
+//! tasks. Trouble from before the snapshot is listed as unrelated, but the canary must still
+//! finish.
 
 mod room;
 mod session;

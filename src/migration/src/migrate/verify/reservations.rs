@@ -2,6 +2,8 @@
 //!
 //! Mesos keeps no history of operations. But masters count them for each framework, and an agent recovers either all of its
 //! dynamic reservations and volumes or none.
+//!
+//! So a restarted agent must show that it kept its checkpoint before a release is believed.
 
 use std::collections::HashMap;
 

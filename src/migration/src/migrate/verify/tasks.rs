@@ -1,4 +1,14 @@
 //! Whether each task of the snapshot still runs, or ended as tasks do without a migration.
+//!
+//! Each task is looked up by its ID, so a wrong grouping into services hides no lost task. These
+//! are inferred:
+//!
+//! * An ended task without a health check or a declared count was a job. If it was one of several
+//!   and its agent restarted, the gate waits for a replacement or a finished task.
+//! * A task failed by itself. After a restart of its agent, a signal or a health check makes the
+//!   gate undecided instead.
+//! * A forgotten task ended normally. That needs the same leader, an untouched agent and no counted
+//!   loss.
 
 use std::collections::HashMap;
 
