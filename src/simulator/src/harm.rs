@@ -61,7 +61,7 @@ pub struct Launch {
     /// Its process was killed for a cause. A hung step can delay the rest of its end.
     killed: bool,
     ended: bool,
-    /// After it was sent, its framework got the terminal status of an earlier task with its ID.
+    /// After it was sent, its framework got the end of an earlier task with its ID, or of none.
     got_earlier_end: bool,
     reported_unreachable: bool,
 }
@@ -234,13 +234,11 @@ impl World {
                 && !(state == TaskState::TaskError && launch.ended)
                 && (launch.arrived_at.is_some() || needs_no_arrival)
         }) else {
-            return;
+            // An agent answers a KILL of a task that it never got.
+            return self.note_other_end(0, scheduler, status);
         };
         self.launches[index].ended |= is_terminal(state);
-        for later in &mut self.launches[index + 1..] {
-            let is_namesake = later.scheduler == scheduler && later.task == status.task_id.value;
-            later.got_earlier_end |= is_namesake && later.sent_at.is_some() && is_terminal(state);
-        }
+        self.note_other_end(index + 1, scheduler, status);
         self.launches[index].reported_unreachable |= state == TaskState::TaskUnreachable;
         if status.reason() == Reason::SlaveDisconnected {
             self.launches[index].disconnected_at = Some(at);
@@ -258,6 +256,15 @@ impl World {
             let (task, state, message) = (&launch.task, state.as_str_name(), status.message());
             let detail = format!("{task} of {scheduler} is {state}: {message}");
             self.violate(invariant, detail);
+        }
+    }
+
+    /// The status is not about the launches from `first` on, but the framework cannot tell.
+    fn note_other_end(&mut self, first: usize, scheduler: Node, status: &TaskStatus) {
+        for later in &mut self.launches[first..] {
+            let is_namesake = later.scheduler == scheduler && later.task == status.task_id.value;
+            later.got_earlier_end |=
+                is_namesake && later.sent_at.is_some() && is_terminal(status.state());
         }
     }
 
