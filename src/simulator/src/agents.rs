@@ -184,15 +184,17 @@ impl World {
     }
 
     /// As in 1.11.0, an agent exits if a retried registration earns it a second ID. That is only
-    /// harmless if nothing runs on it, or if its tasks have been given up with the first ID.
+    /// harmless if its tasks had been given up anyway: it was unreachable, or they do not survive
+    /// a disconnection.
     fn exits_at_second_id(&self, agent: usize, text: &str) -> bool {
         let own_ids = &self.agents[agent].admissions;
         let was_unreachable = self.has_cause(0, self.now, |cause| {
             matches!(&cause.subject, Subject::Unreachable(id) if own_ids.contains_key(id))
         });
+        let mut containers = self.containers.values();
+        let has_lasting_tasks = containers.any(|one| one.agent == agent && one.checkpoint);
 
-        text.starts_with("Registered but got wrong id")
-            && (self.containers_on(agent).is_empty() || was_unreachable)
+        text.starts_with("Registered but got wrong id") && (was_unreachable || !has_lasting_tasks)
     }
 
     fn agent_effect(&mut self, agent: usize, effect: Effect) {
