@@ -56,6 +56,16 @@ def test_the_metric_of_unreachable_tasks_after_their_agent_returns(target, maste
     assert counted() == (1 if target == "upstream" else 0)
 
 
+def test_the_metrics_of_a_renamed_framework(target, master, schedulers):
+    scheduler = dev(schedulers).subscribe()
+    renamed = dict(scheduler.framework, name="renamed")
+    scheduler.call("UPDATE_FRAMEWORK", 200, update_framework={"framework_info": renamed})
+
+    metrics = http.get_json(master.address, "/metrics/snapshot")
+    names = {key.split("/")[2] for key in metrics if f"/{scheduler.framework_id}/" in key}
+    assert names == ({"dev"} if target == "upstream" else {"renamed"})
+
+
 def test_inverse_offers_for_a_reactivated_agent(target, master, agents, schedulers):
     agent = agents(hostname="paused")
     scheduler = dev(schedulers).subscribe()
