@@ -4,7 +4,8 @@
 //!
 //! * A healthy replacement stays healthy. A later failure stops the command before its next agent,
 //!   but all replacements can fail after the command has ended.
-//! * A task was healthy between two readings. A new status restarts `--min-healthy`.
+//! * A task was healthy between two readings. A new status restarts `--min-healthy`, which uses the
+//!   command's own clock.
 
 use std::collections::HashMap;
 
