@@ -4,10 +4,10 @@ import signal
 
 import pytest
 
-from harness import pki
+from harness import pki, tls_cluster
 from harness.preflight import preflight
 from harness.tasks import custom_task
-from harness.tls_cluster import HELPERS, site  # noqa: F401
+from harness.tls_cluster import HELPERS, settings, site  # noqa: F401
 
 # ruff: noqa: F811
 pytestmark = [
@@ -63,6 +63,43 @@ def test_the_guides_change_of_ca_ends_no_task(site):
     site.batch.scheduler.kill("after")
     assert site.batch.wait(["after"])[0]["source"] == "SOURCE_EXECUTOR"
     site.assert_survived(["ours"])
+
+
+def verify_only_servers(monkeypatch, *verifiers):
+    def without_client_certificates(directory):
+        variables = settings(directory)
+        del variables["LIBPROCESS_SSL_REQUIRE_CLIENT_CERT"]
+        if directory.name in verifiers:
+            variables["LIBPROCESS_SSL_VERIFY_SERVER_CERT"] = "true"
+        return variables
+
+    monkeypatch.setattr(tls_cluster, "settings", without_client_certificates)
+
+
+def test_a_renewal_does_not_hide_that_an_executor_would_refuse_its_agent(site, monkeypatch):
+    verify_only_servers(monkeypatch, "executor")
+    site.start()
+    run_reading_once(site, "before")
+    site.issue("executor", "old")
+
+    # The executor does not trust this CA, with its old files or with its new ones.
+    site.issue("agent", "new")
+    problems = preflight(site.agent.process.pid, status=1)["PROBLEM"]
+    assert [text for text in problems if "executor 'before'" in text and ", at " not in text]
+
+
+def test_an_executor_that_verifies_nothing_is_listed_for_its_old_certificate(site, monkeypatch):
+    """The agent verifies that certificate when it connects to the executor after a restart."""
+    verify_only_servers(monkeypatch, "master", "agent")
+    site.start()
+    run_reading_once(site, "before")
+    site.issue("executor", "old")
+
+    found = preflight(site.agent.process.pid, status=0)
+    assert "not checked: TLS from the running executor 'before'" in str(found["warning"])
+    # Only the connection to the real executor counts as a success.
+    (success,) = [text for text in found["ok"] if "executor 'before'" in text]
+    assert ", at " in success and "more" not in success
 
 
 def test_a_certificate_that_only_v0_executors_need_is_checked_too(site):

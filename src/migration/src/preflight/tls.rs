@@ -128,6 +128,15 @@ impl Check {
 
     /// Reports one line for all peers that need the same remedy. Returns the number of successes.
     async fn try_all(&self, trials: Vec<PeerTrial>, report: &mut Report) -> usize {
+        let succeeded = self.tell_failures(trials, report).await;
+        if let Some(peers) = summary(&succeeded) {
+            report.fine(format!("a TLS handshake with {peers} succeeds"));
+        }
+        succeeded.len()
+    }
+
+    /// Returns the peers whose trials succeeded, and reports the others.
+    async fn tell_failures(&self, trials: Vec<PeerTrial>, report: &mut Report) -> Vec<String> {
         let mut succeeded = Vec::new();
         let mut silent = Vec::new();
         let mut failed = BTreeMap::new();
@@ -143,16 +152,13 @@ impl Check {
             }
         }
 
-        if let Some(peers) = summary(&succeeded) {
-            report.fine(format!("a TLS handshake with {peers} succeeds"));
-        }
         if let Some(peers) = summary(&silent) {
             report.not_checked(format!("TLS with {peers}: no answer"));
         }
         for (failure, peers) in failed.values() {
             self.tell(&summary(peers).unwrap_or_default(), failure, report);
         }
-        succeeded.len()
+        succeeded
     }
 
     fn tell(&self, peer: &str, failure: &Failure, report: &mut Report) {

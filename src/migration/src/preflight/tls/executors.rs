@@ -88,17 +88,25 @@ impl Check {
             warn_of_slow_relays(flags, report);
         }
 
-        let mut trials = Vec::new();
+        let (mut trials, mut with_newer_files) = (Vec::new(), Vec::new());
         // The check of the tasks has named the executors whose processes cannot be read.
         for Run { key, run, .. } in checkpoints::runs(agent) {
             if let Some(process) = processes.get(&key) {
                 let name = format!("the running executor '{}' of {}", key.1, key.0);
-                trials.extend(self.reconnection(&escaped(&name), process, run, report));
+                let name = escaped(&name);
+                trials.extend(self.reconnection(
+                    &name,
+                    process,
+                    run,
+                    &mut with_newer_files,
+                    report,
+                ));
             }
         }
 
         let earlier_problems = report.problems.len();
         self.try_all(trials, report).await;
+        self.tell_failures(with_newer_files, report).await;
         if report.problems.len() > earlier_problems {
             report.warn(
                 "a restart ends the tasks of executors that cannot reconnect. Running executors \
@@ -107,11 +115,14 @@ impl Check {
         }
     }
 
+    /// A trial with files that the executor has not read goes to `with_newer_files`. Its success
+    /// proves nothing. Its failure counts, or a routine renewal could hide a wrong setting.
     fn reconnection(
         &self,
         name: &str,
         executor: &executors::Executor,
         run: &RecoveredRun,
+        with_newer_files: &mut Vec<PeerTrial>,
         report: &mut Report,
     ) -> Vec<PeerTrial> {
         let pid = executor.pid;
@@ -156,23 +167,27 @@ impl Check {
             return trials;
         };
 
-        // Apache's executors read their files once, so a handshake with newer files proves nothing.
-        let needs_files = config.verify_server_cert
-            || config.require_client_cert
-            || self.config.require_client_cert;
-        if needs_files && !executor.has_relay && file_times::may_have_changed(pid, &config) {
+        // Apache's executors read their files once.
+        let has_old_files = !executor.has_relay && file_times::may_have_changed(pid, &config);
+        if has_old_files {
             report.not_checked(format!(
                 "TLS from {name}: its TLS files have changed since it started, and Apache's \
                  executors never reread them. Replace its tasks before its previous certificate \
                  or CA stops working"
             ));
-            return trials;
         }
 
         // It has connected before, so its own OpenSSL accepts the certificates' strength.
         let config = with_files_of(pid, config.at_lowest_security_level());
         match config.filter(|config| Tls::new(config).is_ok()) {
-            Some(config) => trials.push((name.to_owned(), self.serving(config, agent.ip()))),
+            Some(config) => {
+                let list = if has_old_files {
+                    with_newer_files
+                } else {
+                    &mut trials
+                };
+                list.push((name.to_owned(), self.serving(config, agent.ip())));
+            }
             None => report.not_checked(format!(
                 "TLS from {name}: its certificate or key cannot be loaded"
             )),
