@@ -108,6 +108,8 @@ def test_a_new_key_is_a_problem_and_the_log_and_the_status_name_it(start, tmp_pa
     agent, durable = start(authenticate_http_executors="true", authenticate_http_readonly="true", jwt_secret_key=key,
                            http_credentials=tmp_path / "users", http_command_executor="true", executor_reregistration_timeout="1secs")
     assert "accepts the tokens of 1 running" in str(report(agent.process.pid)["passed"])
+    found = report("agent", *successor(agent, http_authenticators="basic").arguments(), status=1)
+    assert "lacks jwt" in found["problems"][0] and "accepts the tokens" not in str(found)
 
     key.write_text("second-key")
     found = report(agent.process.pid, status=1)

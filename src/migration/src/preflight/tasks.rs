@@ -193,7 +193,7 @@ fn add_executor_facts(
     flags: &AgentFlags,
     runs: &[Run<'_>],
     processes: &Executors,
-    report: &Report,
+    report: &mut Report,
 ) {
     let refusals = tokens::check(flags, runs, processes, report);
     let enabled: Vec<&str> = flags.containerizer.containerizers.split(',').collect();

@@ -25,7 +25,7 @@ pub fn check(
     flags: &AgentFlags,
     runs: &[Run<'_>],
     processes: &Executors,
-    report: &Report,
+    report: &mut Report,
 ) -> BTreeMap<Key, Refusal> {
     let mut refusals = BTreeMap::new();
     if !flags.security.authenticate_http_executors {
@@ -56,7 +56,13 @@ pub fn check(
         }
     }
 
-    if accepted > 0 {
+    let mut authenticators = flags.security.authenticators().split(',');
+    if accepted > 0 && authenticators.all(|name| name == "basic") {
+        report.problem(format!(
+            "a restart ends the tasks of {accepted} running HTTP executors: --http_authenticators \
+             lacks jwt, so the agent refuses their tokens. Add jwt, or remove that flag"
+        ));
+    } else if accepted > 0 {
         report.fine(format!(
             "--jwt_secret_key accepts the tokens of {accepted} running HTTP executors"
         ));
