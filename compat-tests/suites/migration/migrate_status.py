@@ -100,6 +100,7 @@ def test_the_password_that_is_saved_for_masters_goes_to_no_agent(daemons, tmp_pa
             migrate.report("status")
             (text,) = of_machines(migrate.report("plan"), "not_checked")
             assert "The agent requires a password" in text and "[agent]" in text
+        assert "--principal and --secret-file" in migrate.output("plan")
         stranger.shutdown()
 
     assert set(sent) == {None}

@@ -59,7 +59,11 @@ impl Server {
                 ),
             ),
             (401, None) => {
-                let remedy = format!("use --principal, or [{}] in the settings file", self.kind());
+                // For an agent, --principal alone does nothing if its secret is saved for the masters.
+                let remedy = match self.kind() {
+                    "agent" => "use [agent] in the settings file, or --principal and --secret-file",
+                    _ => "use --principal, or [master] in the settings file",
+                };
                 (Kind::Denied, format!("requires credentials: {remedy}"))
             }
             (403, Some(who)) => (
