@@ -110,6 +110,9 @@ cat >machine.sh <<'END'
 sed -i '1i Requires: absent' clusterd.spec
 rpmbuild --quiet -bb -D "_rpmdir $PWD" -D '_rpmfilename needy.rpm' -D '__os_install_post %{{nil}}' -D '_build_id_links none' clusterd.spec
 if step needy switch; then exit 1; fi
+mv /usr/share/mesos-replaced-clusterd mark
+step clusterd switch 2>&1 | grep 'never ran clusterd'
+mv mark /usr/share/mesos-replaced-clusterd
 step clusterd check
 is_installed mesos
 

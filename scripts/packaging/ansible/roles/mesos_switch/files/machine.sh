@@ -68,6 +68,8 @@ case $PACKAGE in
     # Our package obsoletes clusterd's, so the package manager refuses that one while ours is installed. Between the two
     # steps the daemons lack their helpers, so nothing may have to be downloaded.
     return_to_fork() {
+      # Elsewhere the settings belong to our package, and would be removed with it.
+      [ -d /usr/share/mesos-replaced-clusterd ] || fail "This machine never ran clusterd, so there is nothing to roll back to"
       if rpm --install --test "$PACKAGE" 2>&1 | grep ' is needed by '; then fail "Install these dependencies first"; fi
       rpm --install --test --nodeps --replacefiles "$PACKAGE" || return
       [ -n "${1:-}" ] || { rpm --erase --nodeps mesos && rpm --install "$PACKAGE"; }
