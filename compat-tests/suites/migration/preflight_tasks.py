@@ -87,6 +87,18 @@ def test_flags_that_would_end_tasks_with_checkpoint_are_problems(start, tmp_path
         assert causes(found) == {name: cause} and any(re.match("a restart ends .*'db'", text) for text in found["problems"])
 
 
+def test_a_task_that_may_run_in_the_default_docker_container_is_not_checked(start):
+    agent, _ = start()
+    default = '{"type": "DOCKER", "docker": {"image": "busybox"}}'
+    flags = successor(agent, containerizers="docker", default_container_info=default).arguments()
+
+    # The exit status depends on whether this machine has Docker.
+    command = [BIN_DIR / "mesos-preflight", "-o", "json", "agent", *flags]
+    done = subprocess.run(command, capture_output=True, env=plain_environment(), timeout=120)
+    found = json.loads(done.stdout)
+    assert causes(found) == {} and "runs in Docker" in str(found["not_checked"])
+
+
 def test_a_task_that_has_not_reached_its_executor_is_found_behind_a_password(start, tmp_path):
     (tmp_path / "users").write_text(USERS)
     agent, durable = start(authenticate_http_readonly="true", http_credentials=tmp_path / "users")

@@ -49,6 +49,12 @@ impl Run<'_> {
         }
     }
 
+    /// Whether `--default_container_info` applied at its launch. The checkpoint omits that value.
+    pub fn has_default_container(&self) -> bool {
+        let info = self.executor.info.as_ref();
+        info.is_some_and(|info| info.container.is_none())
+    }
+
     /// Other executors than the default one show their API only when they subscribe.
     pub fn uses_http(&self) -> bool {
         let kind = self.executor.info.as_ref().map(|info| info.r#type());

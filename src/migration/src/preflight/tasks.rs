@@ -15,6 +15,7 @@ use agent_core::recovered::RecoveredSlave;
 use cli::mesos::output::escaped;
 use client::model::{AgentReport, TaskState};
 use daemon::forks::Daemon;
+use proto::mesos::container_info::Type;
 use serde::Serialize;
 
 use self::tokens::Refusal;
@@ -196,12 +197,10 @@ fn add_executor_facts(
     report: &mut Report,
 ) {
     let refusals = tokens::check(flags, runs, processes, report);
-    let enabled: Vec<&str> = flags.containerizer.containerizers.split(',').collect();
-    let runs: BTreeMap<&Key, &Run<'_>> = runs.iter().map(|run| (&run.key, run)).collect();
+    let missing = missing_containerizers(flags, runs, report);
 
     for Candidate { key, facts, .. } in candidates {
-        let containerizer = runs.get(key).and_then(|run| run.containerizer());
-        facts.missing_containerizer = containerizer.filter(|name| !enabled.contains(name));
+        facts.missing_containerizer = missing.get(key).copied();
         facts.lacks_token = refusals.get(key) == Some(&Refusal::NoToken);
         facts.has_token_of_other_key = refusals.get(key) == Some(&Refusal::OtherKey);
 
@@ -212,6 +211,37 @@ fn add_executor_facts(
             facts.killing_unit.clone_from(&process.killing_unit);
         }
     }
+}
+
+/// The executors whose containerizer the new flags lack, with its name.
+fn missing_containerizers<'a>(
+    flags: &AgentFlags,
+    runs: &'a [Run<'_>],
+    report: &Report,
+) -> BTreeMap<&'a Key, &'static str> {
+    let enabled: Vec<&str> = flags.containerizer.containerizers.split(',').collect();
+    let default = flags.containerizer.default_container_info.as_ref();
+    let defaults_to_docker = default.is_some_and(|info| info.r#type() == Type::Docker);
+
+    let (mut missing, mut unknown) = (BTreeMap::new(), Vec::new());
+    for run in runs {
+        let Some(name) = run.containerizer().filter(|name| !enabled.contains(name)) else {
+            continue;
+        };
+        if defaults_to_docker && run.has_default_container() {
+            unknown.push(&run.key);
+        } else {
+            missing.insert(&run.key, name);
+        }
+    }
+
+    if let Some(names) = executor_names(&unknown) {
+        report.not_checked(format!(
+            "whether {names} runs in Docker. If it was launched without this \
+             --default_container_info, a restart without the containerizer 'mesos' ends it"
+        ));
+    }
+    missing
 }
 
 /// Names the executors that have been started, and whose variables cannot be read.
