@@ -338,7 +338,9 @@ impl Agent {
             warning!(self, [framework], "Ignoring container status update for framework {framework} for a non-existent executor");
             return;
         }
-        if let Err(error) = self.update_task_state(&framework, executor, &update.status) {
+        // A repeated update would set the task back, and the master would not hear of the later one again.
+        let is_repeated = !is_terminal(update.status.state) && self.updates.has_received(&update);
+        if !is_repeated && let Err(error) = self.update_task_state(&framework, executor, &update.status) {
             let task = &update.status.task_id.value;
             warning!(self, [update], "Failed to update state of task '{task}': {error}");
             self.tell_executor(&update, &source);
