@@ -237,6 +237,9 @@ impl World {
             // An agent answers a KILL of a task that it never got.
             return self.note_other_end(0, scheduler, status);
         };
+        if self.launches[index].ended && status.reason() == Reason::InvalidOffers {
+            self.note_second_refusal(index);
+        }
         self.launches[index].ended |= is_terminal(state);
         self.note_other_end(index + 1, scheduler, status);
         self.launches[index].reported_unreachable |= state == TaskState::TaskUnreachable;
@@ -265,6 +268,20 @@ impl World {
             let is_namesake = later.scheduler == scheduler && later.task == status.task_id.value;
             later.got_earlier_end |=
                 is_namesake && later.sent_at.is_some() && is_terminal(status.state());
+        }
+    }
+
+    /// A refusal names only the ID. The second one for a launch shows that the first belonged to an
+    /// earlier launch, which the master has not sent either.
+    fn note_second_refusal(&mut self, index: usize) {
+        let (earlier, rest) = self.launches.split_at_mut(index);
+        let refused = earlier.iter_mut().rfind(|other| {
+            (other.scheduler, &other.task) == (rest[0].scheduler, &rest[0].task)
+                && other.sent_at.is_none()
+                && !other.ended
+        });
+        if let Some(refused) = refused {
+            refused.ended = true;
         }
     }
 
