@@ -247,10 +247,32 @@ impl World {
     fn tear_down_all(&mut self) -> Check {
         // A driver exits right after its TEARDOWN. A message that is still on its way to it would break the master's link first.
         self.run_for(self.latency);
-        self.live_frameworks()
-            .into_iter()
-            .for_each(|node| self.tear_down(node));
-        self.eventually(|world| world.nothing_is_left())
+        let mut drivers = Vec::new();
+        for node in self.live_frameworks() {
+            let framework = self.framework(node);
+            if matches!(framework.scheduler, Scheduler::Driver { .. }) {
+                drivers.push(framework.id().to_owned());
+            }
+            self.tear_down(node);
+        }
+
+        self.eventually(|world| {
+            drivers.retain(|id| !world.repeat_overtaken_teardown(id));
+            world.nothing_is_left()
+        })
+    }
+
+    /// An agent's retry can still break that link first. The master then refuses the TEARDOWN, as
+    /// in 1.11.0, and the operator must repeat it. Returns whether that was necessary.
+    fn repeat_overtaken_teardown(&mut self, id: &str) -> bool {
+        let is_disconnected = self.leader_state().is_ok_and(|state| {
+            let known = state.frameworks.get(id);
+            known.is_some_and(|known| !known.connected())
+        });
+        if is_disconnected {
+            self.operate(Words::new(&format!("teardown {id}")), None);
+        }
+        is_disconnected
     }
 
     /// The next leader's recovery checks the last registry writes. Nothing else needs to run for that.
