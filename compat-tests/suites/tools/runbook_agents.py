@@ -47,6 +47,20 @@ def test_an_agent_behind_a_firewall_responds_again_when_its_port_is_open(site):
 
 
 @long
+def test_an_agent_returns_once_its_zookeeper_path_is_right(site):
+    url = site.run("cat /etc/mesos/zk").strip()
+    site.write("/etc/mesos/zk", f"{url}-prod", "agent1")
+    site.run("systemctl restart mesos-agent", "agent1")
+    site.wait_finding("dead_agents", "agent1")
+
+    with site.runbook("agent-lost", "The agent finds no master") as page:
+        site.wait(page.script("reach").strip())
+        page.see("detected", "agent1")
+        site.write("/etc/mesos/zk", url, "agent1")
+        page.type("systemctl restart mesos-agent", "agent1")
+
+
+@long
 def test_a_dead_machine_is_marked_gone_and_needs_a_new_id_if_it_returns(site):
     site.add_agent()
     old_id = site.agent_id("agent2")

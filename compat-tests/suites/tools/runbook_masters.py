@@ -169,6 +169,26 @@ def test_one_masters_registry_is_enough_without_a_backup(site):
     assert "cpus:3" in site.run("mesos quota show")
 
 
+def test_a_surviving_registry_that_missed_the_end_of_a_drain_kills_no_task(site):
+    set_quota(site)
+    site.run("mesos agent drain agent1 --yes")
+    site.wait("mesos agent list --all | grep -w drained")
+    site.run(f"cp -a {LOG} stale")
+    site.run("mesos agent undrain agent1")
+    site.ledger.launch()
+
+    site.on_masters(f"systemctl stop mesos-master; rm -r {LOG}")
+    site.run(f"mv stale {LOG}")
+
+    with site.runbook("no-leader", "There is no backup") as page:
+        page.do("alone")
+        copy_to_the_other_masters(site, "/srv/registry.json")
+        for name in MASTERS:
+            page.do("restore", name)
+        site.restart_masters()
+        site.wait("mesos agent reactivate agent1")
+
+
 def test_a_new_master_gets_the_right_quorum(site):
     site.run(f"systemctl stop mesos-master; rm -r {LOG}", "master3")
     site.run("echo 1 >/etc/mesos-master/quorum; systemctl start mesos-master", "master3")

@@ -241,9 +241,9 @@ const TOO_FEW_RUNNING: &str = "Start the missing masters with their work directo
 const TOO_MANY_EMPTY: &str = "Empty replicas can copy the registry only from a quorum. Keep the work directories of the \
      voting masters. If other masters with the registry exist, start them. Only if most masters \
      have lost the registry, use 'mesos registry restore'. Without a backup, stop all masters, \
-     start one voting master alone with --quorum=1, save its registry with 'mesos registry \
-     backup', and restore that on every master. If you added two masters to one, the guide \
-     'From one master to three' has the same steps.";
+     start one voting master alone with --quorum=1 where no agent can reach it, save its registry \
+     with 'mesos registry backup', and restore that on every master. If you added two masters to \
+     one, the guide 'From one master to three' has the same steps.";
 
 fn check_size(report: &mut Report, masters: &[Master], quorum: usize) {
     let (listed, expected) = (masters.len(), ensemble(quorum));
