@@ -188,9 +188,11 @@ impl World {
     /// a disconnection.
     fn exits_at_second_id(&self, agent: usize, text: &str) -> bool {
         let own_ids = &self.agents[agent].admissions;
-        let was_unreachable = self.has_cause(0, self.now, |cause| {
-            matches!(&cause.subject, Subject::Unreachable(id) if own_ids.contains_key(id))
-        });
+        let was_unreachable = self.has_cause(
+            0,
+            self.now,
+            |cause| matches!(&cause.subject, Subject::Unreachable(id) if own_ids.contains_key(id)),
+        );
         let mut containers = self.containers.values();
         let has_lasting_tasks = containers.any(|one| one.agent == agent && one.checkpoint);
 

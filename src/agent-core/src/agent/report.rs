@@ -84,7 +84,9 @@ impl Numbers {
     /// Such a report was delayed, and lacks whatever another leader has launched since.
     pub(super) fn predates_master(&self, report: ReportId) -> bool {
         report.process != self.latest.process
-            || self.first_to_master.is_none_or(|first| report.number < first)
+            || self
+                .first_to_master
+                .is_none_or(|first| report.number < first)
     }
 }
 
