@@ -114,8 +114,9 @@ def test_a_driver_links_again_after_a_refused_connection(start):
 def test_a_kill_arrives_although_the_drivers_new_connections_stay_silent_for_a_while(start):
     cluster = start()
     ends = cluster.driver, cluster.master
-    reset_connections(*ends)
+    # In this order, because any message can make the driver connect again.
     block(cluster.driver.machine, cluster.master.machine, "--syn -j DROP")
+    reset_connections(*ends)
     cluster.driver.call("reviveOffers")
     eventually(lambda: not connections(*ends), what="the reset")
 
