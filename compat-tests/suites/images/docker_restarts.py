@@ -244,11 +244,15 @@ esac
 
 @pytest.mark.parametrize("command", ["restart", pytest.param("start", marks=long)])
 def test_a_container_that_is_started_again_after_its_task_has_ended_is_stopped(site, command):
-    tasks = [site.launch("sleep 1000", container()) for _ in range(2)]
+    # Docker before 23.0 sometimes reports status 0 for a restarted container, whatever its own was
+    # (moby issue 39352). So this one does exit with 0. The parenthesis ends `launch`'s subshell.
+    exits_cleanly = f":); trap 'exit 0' TERM; echo @ready >&2; {after('never')}; (:"
+    tasks = [site.launch(exits_cleanly, container()), site.launch("sleep 1000", container())]
     ended, other = ("mesos-" + site.reaches(task, "TASK_RUNNING")["container_status"]["container_id"]["value"] for task in tasks)
     if command == "restart":
-        dockerd.docker("restart", "-t", "0", ended)
-        site.reaches(tasks[0], "TASK_FAILED")
+        wait_for_text(site, tasks[0], "stderr", "@ready\n")
+        dockerd.docker("restart", "-t", "60", ended)
+        site.reaches(tasks[0], "TASK_FINISHED")
     else:
         dockerd.docker("kill", ended)
         site.reaches(tasks[0], "TASK_FAILED")
