@@ -25,6 +25,6 @@ def custom_task(name, offer, framework_id, program, executor_id="custom", cpus=0
                      resources=messages.resources(0.1, 32, role=role)), **executor)
     task = command_task(name, offer, "", cpus, mem, role, executor=info)
     del task["command"]
-    if states:
+    if states is not None:
         task["data"] = base64.b64encode(json.dumps({"states": states}).encode()).decode()
     return task

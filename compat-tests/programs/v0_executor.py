@@ -1,4 +1,5 @@
 """A custom executor that speaks the v0 libprocess messages by hand; steered like v1_executor.py."""
+import itertools
 import json
 import os
 import pathlib
@@ -15,8 +16,9 @@ from harness.peer import Peer  # noqa: E402
 AGENT = os.environ["MESOS_SLAVE_PID"]
 FRAMEWORK, EXECUTOR, SLAVE = ({"value": os.environ[f"MESOS_{k}_ID"]} for k in ("FRAMEWORK", "EXECUTOR", "SLAVE"))
 TLS = os.environ if os.environ.get("LIBPROCESS_SSL_ENABLED") in ("1", "true") else None
-# The acknowledgements of updates with this state count as lost.
-MISSED = os.environ.get("MISSED_ACKNOWLEDGEMENTS", "")
+# All acknowledgements after this many count as lost.
+LAST_ACKNOWLEDGEMENT = float(os.environ.get("LAST_ACKNOWLEDGEMENT", "inf"))
+acknowledgements = itertools.count(1)
 peer, over, unacknowledged, tasks = Peer(tls=TLS), threading.Event(), {}, {}
 
 
@@ -45,7 +47,7 @@ def handle(message):
     elif kind == "KillTaskMessage":
         update(body.task_id.value, "TASK_KILLED")
     elif kind == "StatusUpdateAcknowledgementMessage":
-        if unacknowledged.get(body.uuid, {}).get("status", {}).get("state") != MISSED:
+        if next(acknowledgements) <= LAST_ACKNOWLEDGEMENT:
             unacknowledged.pop(body.uuid, None)
     elif kind == "FrameworkToExecutorMessage":
         text = body.data.decode()

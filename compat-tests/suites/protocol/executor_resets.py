@@ -77,13 +77,13 @@ def test_a_task_without_checkpoint_ends(agent, gateway):
     assert "to reconnect" not in agent.log()
 
 
-def launch_on_forgetful_executor(batch, states):
-    """Its executor misses the acknowledgement of TASK_FINISHED, and so repeats that update."""
+def launch_on_forgetful_executor(batch, states, acknowledgements=1):
+    """Its executor misses all further acknowledgements, and so repeats those updates."""
 
     def operations(offer):
         framework = batch.scheduler.framework_id
         task = custom_task("t", offer, framework, "v0_executor.py", states=states)
-        missed = {"name": "MISSED_ACKNOWLEDGEMENTS", "value": "TASK_FINISHED"}
+        missed = {"name": "LAST_ACKNOWLEDGEMENT", "value": str(acknowledgements)}
         task["executor"]["command"]["environment"] = {"variables": [missed]}
         return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
 
@@ -105,3 +105,28 @@ def test_a_repeated_terminal_update_does_not_end_a_later_task_with_the_same_id(a
     batch.scheduler.kill("t")
     assert batch.wait(["t"])[0]["state"] == "TASK_KILLED"
     assert "Ignoring TASK_FINISHED of an earlier task" in agent.log()
+
+
+@pytest.mark.parametrize(
+    ("running_updates", "acknowledgements", "copies"), [(1, 0, 1), (1, 1, 0), (2, 1, 0)]
+)
+def test_a_launch_with_a_listed_id_is_repeated_only_if_the_earlier_task_is_meant(
+    agent, gateway, running_updates, acknowledgements, copies
+):
+    """After one acknowledgement, a driver accepts the ID again, so the new task may be starting."""
+    batch = Batch(agent.master_address, "resets")
+    states = ["TASK_RUNNING"] * running_updates + ["TASK_FINISHED"]
+    launch_on_forgetful_executor(batch, states, acknowledgements)
+    batch.finish(["t"])
+
+    launch_on_forgetful_executor(batch, [], acknowledgements)
+    events = next(agent.work_dir.glob("slaves/*/frameworks/*/executors/*/runs/latest/events"))
+    eventually(lambda: events.read_text().count("RunTaskMessage") == 2, 60, "the second launch")
+
+    gateway.heal()
+    eventually(lambda: "has reconnected" in agent.log(), 60, "the executor has reconnected")
+
+    # The kill arrives after any copy of the launch.
+    batch.scheduler.kill("t")
+    batch.wait(["t"], ["TASK_KILLED"])
+    assert events.read_text().count("RunTaskMessage") == 2 + copies

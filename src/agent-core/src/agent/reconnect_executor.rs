@@ -15,13 +15,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use proto::mesos::TaskState;
 use proto::mesos::internal::{ReregisterExecutorMessage, StatusUpdate};
 use proto::mesos::task_status::Reason;
-use proto::mesos::{TaskInfo, TaskState};
 use record::{info, warning};
 use stout::Duration;
 
-use super::reused_task_id::is_of_completed_task;
+use super::reused_task_id::{is_of_completed_task, lists_completed_task};
 use super::send::ToExecutor;
 use super::status_update::is_pending;
 use super::{Agent, UpdateSource};
@@ -181,11 +181,16 @@ impl Agent {
             return self.take_repeated_updates(executor, pid, message.updates);
         }
 
+        let ids = message.tasks.iter().map(|task| TaskId::from(&task.task_id));
+        let listed = ids
+            .filter(|id| !lists_completed_task(executor, id, &message.updates))
+            .collect();
+
         // The answer comes first, because the driver ignores launches and acknowledgements until then.
         info!(self, [executor], "Executor {executor} has reconnected");
         self.send_executor_reregistered(pid);
         self.take_repeated_updates(executor, pid, message.updates);
-        let is_complete = self.repeat_lost_launches(&executor.container, &message.tasks);
+        let is_complete = self.repeat_lost_launches(&executor.container, &listed);
         for (task, policy) in executor.kills.clone() {
             self.send_to_executor(executor, ToExecutor::Kill { task, policy });
         }
@@ -236,14 +241,10 @@ impl Agent {
 
     /// Sends the launches that the executor certainly lacks. Returns false if another answer must
     /// decide about some: a second copy of a launch makes Apache's driver abort.
-    fn repeat_lost_launches(&mut self, container: &ContainerId, listed: &[TaskInfo]) -> bool {
+    fn repeat_lost_launches(&mut self, container: &ContainerId, listed: &BTreeSet<TaskId>) -> bool {
         let Some(executor) = self.executor_of_container(container) else {
             return true;
         };
-        let listed: BTreeSet<_> = listed
-            .iter()
-            .map(|task| TaskId::from(&task.task_id))
-            .collect();
 
         let mut is_complete = true;
         for (task, launch) in &executor.reconnection.launches {

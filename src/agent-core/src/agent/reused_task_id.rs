@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use proto::mesos::TaskStatus;
 use proto::mesos::internal::{StatusUpdate, StatusUpdateRecord};
 
 use super::Agent;
@@ -54,6 +55,24 @@ pub(super) fn is_of_completed_task(executor: &Executor, update: &StatusUpdate) -
         .any(|status| status.uuid.is_some() && status.uuid == update.uuid)
 }
 
+/// Whether an executor that lists this ID, and repeats these updates, means a completed task.
+///
+/// A driver lists a task until its first acknowledgement, and meanwhile starts no other task with
+/// that ID. It has had no acknowledgement if it repeats all updates of the task.
+pub(super) fn lists_completed_task(
+    executor: &Executor,
+    id: &TaskId,
+    updates: &[StatusUpdate],
+) -> bool {
+    let mut completed = executor.completed_tasks.iter();
+    let Some(task) = completed.rfind(|task| task.task_id.value == id.as_str()) else {
+        return false;
+    };
+
+    let is_repeated = |status: &TaskStatus| updates.iter().any(|one| one.uuid == status.uuid);
+    !executor.reconnection.has_replaced_status && task.statuses.iter().all(is_repeated)
+}
+
 /// Keeps only the records of the last task that had the ID. Apache Mesos and our earlier releases append a new task's
 /// updates to those of the old one, which end with the acknowledgement of a terminal update.
 pub(super) fn drop_records_of_earlier_tasks(records: &mut Vec<StatusUpdateRecord>) {
@@ -75,7 +94,7 @@ pub(super) fn drop_records_of_earlier_tasks(records: &mut Vec<StatusUpdateRecord
 
 #[cfg(test)]
 mod tests {
-    use proto::mesos::{TaskState, TaskStatus};
+    use proto::mesos::TaskState;
 
     use super::*;
 

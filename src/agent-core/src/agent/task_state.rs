@@ -55,6 +55,7 @@ pub(super) fn apply(executor: &mut Executor, status: &mesos::TaskStatus) -> Resu
     executor.reconnection.status_applied(&id, status);
     if task.statuses.last().is_some_and(|last| last.state == status.state) {
         task.statuses.pop();
+        executor.reconnection.has_replaced_status = true;
     }
     task.statuses.push(status.clone());
     task.state = status.state;

@@ -34,6 +34,8 @@ pub(crate) struct Reconnection {
     pub(crate) unreached_since: Option<Time>,
     /// The answer to its registration was lost with that link.
     pub(crate) lacks_registration: bool,
+    /// A status has replaced one with the same state, so the tasks no longer show every update.
+    pub(crate) has_replaced_status: bool,
 }
 
 impl Reconnection {
