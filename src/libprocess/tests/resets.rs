@@ -250,3 +250,19 @@ async fn a_tag_arrives_with_its_message_and_with_no_other() {
         assert_eq!((message.tag, message.body.len()), expected);
     }
 }
+
+#[tokio::test]
+async fn a_link_to_a_master_is_resumed_although_every_new_connection_is_slow() {
+    let mut linked = Linked::to_process("master").await;
+    let slow = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    linked.target.send_replace(slow.local_addr().unwrap());
+    linked.cuts.send_replace(Cut::Reset);
+
+    let _unanswered = soon(slow.accept()).await.unwrap();
+    let (second, _) = slow.accept().await.unwrap();
+    tokio::time::sleep(Duration::from_secs(11)).await;
+    let master = linked.receiver.listening();
+    tokio::spawn(forward(second, master, linked.cuts.subscribe()));
+
+    linked.exchange().await;
+}

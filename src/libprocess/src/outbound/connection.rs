@@ -28,13 +28,16 @@ use super::replaced::Replaced;
 use super::responses::Responses;
 use super::{PROBE, Reset, Socket, lock};
 use crate::link::{
-    CHECK_INTERVAL, CONNECT_TIMEOUT, Check, Link, NotResumed, OtherProcess, Position, Receiver,
-    Replacement, Tcp,
+    CHECK_INTERVAL, CONNECT_TIMEOUT, Check, Link, NotResumed, OtherProcess, PROBE_TIMEOUT,
+    Position, Receiver, Replacement, Tcp,
 };
 use crate::node::NodeInner;
 use crate::stream::Stream;
 use crate::tcp::{self, Progress};
 use crate::upid::Address;
+
+/// After a probe has timed out. It allows as slow a TLS handshake as a new link does.
+const SLOW_PROBE_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// How long a socket that was shut down waits for the peer to close it. Closing it ourselves while
 /// answers are on their way could destroy what the peer has not read yet.
@@ -266,8 +269,16 @@ impl Connection {
         to: Receiver,
     ) -> Result<(Probed, Replacement), NotResumed> {
         let mut connect_timeout = CONNECT_TIMEOUT;
+        let mut probe_timeout = PROBE_TIMEOUT;
         loop {
-            let attempt = dial::probe_promptly(node, address, Some(position), connect_timeout);
+            let began = Instant::now();
+            let attempt = dial::probe_promptly(
+                node,
+                address,
+                Some(position),
+                connect_timeout,
+                probe_timeout,
+            );
             let failure = match attempt.await {
                 Ok(probed) => {
                     let replacement = self.link.resume(node.sessions.uptime(), probed.reply)?;
@@ -275,6 +286,11 @@ impl Connection {
                 }
                 Err(failure) => failure,
             };
+
+            // Every handshake may be this slow, for example while a name server is down.
+            if began.elapsed() >= probe_timeout {
+                probe_timeout = SLOW_PROBE_TIMEOUT;
+            }
 
             let retry = self.link.retry(node.sessions.uptime(), failure, to);
             let retry = retry.ok_or(NotResumed::NoAnswer)?;

@@ -104,7 +104,7 @@ pub(super) async fn probe(
     }
 
     let socket = attempt(node, address).await?;
-    exchange_probes(node, socket, address, position, processes)
+    exchange_probes(node, socket, address, position, processes, PROBE_TIMEOUT)
         .await
         .ok()
 }
@@ -116,6 +116,7 @@ pub(super) async fn probe_promptly(
     address: Address,
     position: Option<Position>,
     connect_timeout: Duration,
+    probe_timeout: Duration,
 ) -> Result<Probed, Failure> {
     let connected = timeout(connect_timeout, connect_promptly(address.into())).await;
     let socket = connected
@@ -123,13 +124,14 @@ pub(super) async fn probe_promptly(
         .map_err(|_| Failure::Error)?;
 
     let processes = node.outbound.linked_processes(address);
-    exchange_probes(node, socket, address, position, processes).await
+    exchange_probes(node, socket, address, position, processes, probe_timeout).await
 }
 
 /// Finds out which process has the address. A failed probe is repeated once.
 pub(super) async fn identify(node: Arc<NodeInner>, address: Address) -> Option<Probed> {
     for _ in 0..2 {
-        if let Ok(probed) = probe_promptly(&node, address, None, CONNECT_TIMEOUT).await {
+        let attempt = probe_promptly(&node, address, None, CONNECT_TIMEOUT, PROBE_TIMEOUT);
+        if let Ok(probed) = attempt.await {
             return Some(probed);
         }
     }
@@ -155,6 +157,7 @@ async fn exchange_probes(
     address: Address,
     position: Option<Position>,
     mut processes: Vec<String>,
+    probe_timeout: Duration,
 ) -> Result<Probed, Failure> {
     let is_removed = processes.is_empty();
     if is_removed {
@@ -201,7 +204,7 @@ async fn exchange_probes(
             reply,
         })
     };
-    let probed = timeout(PROBE_TIMEOUT, exchange).await;
+    let probed = timeout(probe_timeout, exchange).await;
     probed.map_err(|_| Failure::Silence)?.ok_or(Failure::Error)
 }
 
