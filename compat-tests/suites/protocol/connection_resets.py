@@ -1,6 +1,7 @@
 """A reset between living processes ends nothing, and an exit is still noticed."""
 
 import contextlib
+import re
 import shutil
 import signal
 import subprocess
@@ -9,7 +10,10 @@ import time
 
 import pytest
 
+from formats.machine import own_network
 from harness import bindings, privileges
+from harness.batch import Batch
+from harness.cluster import Cluster, OurAgent, OurMaster
 from harness.long import long
 from harness.takeover import RELEASED
 from harness.waiting import eventually
@@ -211,3 +215,26 @@ def test_our_master_ends_the_tasks_that_it_gives_up_after_a_reregistration(start
 
     assert "Asked to kill task second" in cluster.agent.log()
     assert "Waiting for further pings" not in cluster.agent.log()
+
+
+def test_an_executor_keeps_its_connection_while_a_firewall_refuses_new_ones(daemons, tmp_path):
+    def reject(rule):
+        command = f"iptables -w -A INPUT -p tcp {rule} -j REJECT --reject-with tcp-reset"
+        subprocess.run(command.split(), check=True)
+
+    with own_network():
+        master = daemons(OurMaster({"allocation_interval": "50ms"})).start()
+        agent = daemons(OurAgent(master.address, {"resources": Cluster.RESOURCES})).start()
+        batch = Batch(master.address, "resets")
+        batch.start("task", f"until [ -e {tmp_path}/end ]; do sleep 0.1; done")
+
+        # The message draws a reset of the agent's link, and the executor's connection stays.
+        port = re.findall(r"executor\(1\)@[\d.]+:(\d+)", agent.log())[-1]
+        reject(f"--syn --dport {agent.port}")
+        reject(f"--dport {port}")
+        to = {key: batch.statuses["task"][-1][key] for key in ("agent_id", "executor_id")}
+        batch.scheduler.call("MESSAGE", message=to | {"data": "eA=="})
+        eventually(lambda: "Postponing the request" in agent.log(), 60, "the agent does not ask")
+
+        (tmp_path / "end").touch()
+        batch.finish(["task"])

@@ -169,7 +169,6 @@ impl Shell {
     /// After a restart, the request cannot wait: an executor that does not answer in time is destroyed.
     fn needs_open_gateway(&self, message: &OutgoingMessage) -> bool {
         matches!(message, OutgoingMessage::ReconnectExecutor(_))
-            && gateway::is_used(&self.node)
             && self.agent.snapshot().state != AgentState::Recovering
     }
 

@@ -1,4 +1,4 @@
-//! Holds back a request to reconnect while the gateway at the advertised address is down.
+//! Holds back a request to reconnect while a gateway or a firewall refuses new connections.
 //!
 //! Apache's executor driver answers that request on a new connection. If this fails while the
 //! driver is disconnected, it ends its tasks at once instead of waiting for `--recovery_timeout`.
@@ -23,13 +23,6 @@ enum Unreachable {
     Status(StatusCode),
     #[error("no response within {TIMEOUT:?}")]
     Timeout,
-}
-
-/// Whether executors connect to another address than the one that the agent listens on.
-pub(super) fn is_used(node: &Node) -> bool {
-    let config = node.config();
-    let advertises = config.advertise_ip.is_some() || config.advertise_port.is_some();
-    advertises && node.listening() != node.address().into()
 }
 
 /// Sends the message once the agent has reached itself through the gateway, or else drops it.
