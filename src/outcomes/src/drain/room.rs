@@ -80,6 +80,13 @@ pub(super) struct Demand<'a> {
 }
 
 impl<'a> Demand<'a> {
+    /// Whether it has a fixed port or `--on`.
+    pub(super) fn is_constrained(&self) -> bool {
+        [ON, PORT]
+            .iter()
+            .any(|key| !self.label_values(key).is_empty())
+    }
+
     fn role(&self) -> &'a str {
         self.resources
             .iter()
@@ -249,10 +256,7 @@ impl<'a> Room<'a> {
 
     /// Whether a fixed port or `--on` rules out every agent, so that no free resources would help.
     pub(super) fn excludes(&self, demand: &Demand<'_>) -> bool {
-        let is_constrained = [ON, PORT]
-            .iter()
-            .any(|key| !demand.label_values(key).is_empty());
-        is_constrained && !self.hosts.iter().any(|host| host.is_allowed(demand))
+        demand.is_constrained() && !self.hosts.iter().any(|host| host.is_allowed(demand))
     }
 
     /// Sets resources aside for all these replacements, or for none.

@@ -77,14 +77,20 @@ impl Guard {
         let last = replicas.last()?;
         let is_single = service.wanted <= 1;
 
+        // An earlier drain may have stranded a replica, even if these cannot move.
+        let sick = replicas.iter().filter(|one| scene.is_sick(one.task));
+        let is_short = self.stable(scene, service.group).len() + sick.count() < service.wanted;
+        if is_short && !is_single && last.demand.is_constrained() {
+            return Some(Verdict::Wait(self.shortage(scene, service)));
+        }
+
         // A stranded replica is not killed singly, so nothing can hinder it.
         let is_only_stranded = !is_single && replicas.len() == 1 && room.excludes(&last.demand);
         if !is_only_stranded && let Some(hindrance) = self.hindrance(scene, service, &replicas) {
             return Some(Verdict::Together(hindrance));
         }
 
-        let sick = replicas.iter().filter(|one| scene.is_sick(one.task));
-        if self.stable(scene, service.group).len() + sick.count() < service.wanted {
+        if is_short {
             return Some(Verdict::Wait(self.shortage(scene, service)));
         }
         if let Some(cause) = interference(scene, service, &replicas) {

@@ -135,6 +135,18 @@ fn a_stranded_replica_needs_stable_others_but_not_the_right_to_kill() {
 }
 
 #[test]
+fn a_stranded_replica_also_holds_up_replicas_that_cannot_move() {
+    let mut site = Site::with_fixed_port("proxy@a proxy@b proxy@b proxy@z");
+    site.run_with(Settings {
+        can_kill: false,
+        ..settings()
+    });
+    site.drain("a");
+    assert!(site.is_restored_after(0.0));
+    site.refuses("b", "3 of 4");
+}
+
+#[test]
 fn only_one_replica_is_stranded_and_only_by_its_labels() {
     Site::with_fixed_port("proxy@a proxy@b proxy@z").refuses("ab", "no room");
 
