@@ -96,7 +96,7 @@ def test_a_path_with_a_slash_leads_to_the_volume_also_for_an_archive(tmp_path, f
         assert (directory_of(site) / "seed").exists()
 
 
-def run_in_custom_executor(site, name, command, disks=()):
+def launch_in_custom_executor(site, name, command, disks=()):
     def operations(offer):
         task = custom_task(name, offer, offer["framework_id"]["value"], "careless_executor.py")
         task["data"] = base64.b64encode(f"{command}; echo ran {name}".encode()).decode()
@@ -104,8 +104,23 @@ def run_in_custom_executor(site, name, command, disks=()):
         return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
 
     site.batch.accept(operations)
+
+
+def run_in_custom_executor(site, name, command, disks=()):
+    launch_in_custom_executor(site, name, command, disks)
     site.reaches(name, "TASK_RUNNING")
     eventually(lambda: f"ran {name}" in text(site, "custom", "stdout"), 30, f"{name} has run")
+
+
+def test_a_task_does_not_write_through_the_link_to_another_tasks_volume():
+    """As in Apache Mesos, the second link fails, which ends the executor."""
+    with agent_with_volumes(**DEFAULTS) as site:
+        run_in_custom_executor(site, "first", "echo first >data/rows", [volume("a")])
+        launch_in_custom_executor(site, "second", "echo second >data/rows", [volume("b")])
+
+        (ended,) = site.batch.wait(["second"])
+        assert ended["reason"] == "REASON_CONTAINER_UPDATE_FAILED"
+        assert (rows(site, "a"), rows(site, "b")) == (["first"], [])
 
 
 def test_a_task_that_moves_the_directory_above_its_volume_ends_no_other_task():
@@ -219,6 +234,11 @@ def test_the_check_before_a_rollback_names_the_volumes_that_new_tasks_would_not_
         assert named() == []
         assert named("--rollback-to=0.7") == ["a", "b"]
         assert named("--rollback-to=0.7", flags=["--isolation=volume/sandbox_path"]) == ["b"]
+
+        # An operator may stop the database before the check.
+        create = {"volumes": [volume("idle", "db/data")]}
+        site.batch.accept(lambda _: [{"type": "CREATE", "create": create}])
+        eventually(lambda: "idle" in named("--rollback-to=0.7"), 60, "the idle volume is named", 1)
 
 
 @long

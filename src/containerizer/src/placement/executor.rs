@@ -126,7 +126,12 @@ fn choose_direct(
         if is_group(site) && tenant == Tenant::Task && !site.mounts {
             return claim(site, others, volume, asked.to_owned());
         }
-        check_others(others, asked)?;
+
+        // The task would write into the other volume. As in Apache Mesos, the second link fails.
+        let is_linked = !site.mounts && others.iter().any(|one| one.place.as_deref() == Ok(asked));
+        if !is_linked {
+            check_others(others, asked)?;
+        }
         return Ok(asked.to_owned());
     }
 

@@ -127,7 +127,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
             if let (Some(agent), Some(isolation), Some(target)) =
                 (&found.slave, &isolation, rollback_to)
             {
-                volumes::check_rollback(agent, isolation, target, report);
+                volumes::check_rollback(agent, &found.resources, isolation, target, report);
             }
 
             rollback::check_drain(&found, rollback_to, report);

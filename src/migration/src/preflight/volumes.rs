@@ -15,9 +15,12 @@ use super::Report;
 /// The last release that mounts only what Apache Mesos mounts.
 const LAST_THAT_SKIPS: Release = Release::Own(7);
 
-/// Sees only the executors of frameworks with `checkpoint`.
+const RENAME: &str = "first change its container_path to a name without '/'";
+
+/// Sees the executors of frameworks with `checkpoint`, and the path at each volume's creation.
 pub fn check_rollback(
     agent: &RecoveredSlave,
+    checkpointed: &[Resource],
     isolation: &Isolation,
     target: Release,
     report: &Report,
@@ -27,7 +30,13 @@ pub fn check_rollback(
     }
 
     let has_parent_volumes = isolation.has("volume/sandbox_path");
-    let mut warnings = BTreeSet::new();
+    let mut skipped = BTreeSet::new();
+    for (id, path) in checkpointed.iter().filter_map(id_and_path) {
+        if !is_mountable(path) {
+            skipped.insert((id, path, RENAME));
+        }
+    }
+
     for executor in agent.frameworks.iter().flat_map(|one| &one.executors) {
         let Some(info) = &executor.info else {
             continue;
@@ -37,17 +46,19 @@ pub fn check_rollback(
             let Some(remedy) = remedy(executor, info, path, has_parent_volumes) else {
                 continue;
             };
-            warnings.insert(format!(
-                "rollback: {} does not mount the persistent volume '{}' at '{}', so new tasks \
-                 would run without its data: {remedy}",
-                target.name(),
-                id.escape_debug(),
-                path.escape_debug()
-            ));
+            skipped.insert((id, path, remedy));
         }
     }
 
-    warnings.iter().for_each(|warning| report.warn(warning));
+    for (id, path, remedy) in skipped {
+        report.warn(format!(
+            "rollback: {} does not mount the persistent volume '{}' at '{}', so new tasks \
+             would run without its data: {remedy}",
+            target.name(),
+            id.escape_debug(),
+            path.escape_debug()
+        ));
+    }
 }
 
 /// Those of a running executor and of its tasks.
@@ -82,7 +93,7 @@ fn remedy(
     if kind == Some(container_info::Type::Docker) && !executor.generated_for_command_task {
         Some("first move its custom executor out of Docker")
     } else if !is_mountable(path) {
-        Some("first change its container_path to a name without '/'")
+        Some(RENAME)
     } else if info.r#type() == executor_info::Type::Default && !has_parent_volumes {
         Some("add volume/sandbox_path to --isolation")
     } else {
