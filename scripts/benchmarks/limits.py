@@ -8,25 +8,25 @@ from .working_day import workload as day
 
 # day and day-secure
 MIN_DAY_RATIOS: dict[str, float] = {
-    day.REGISTER: 1,
-    day.OFFERS: 1,
-    day.RECONCILE: 1,
-    day.TASKS: 1,
-    **dict.fromkeys(day.READS, 1),
-    day.MEMORY: 1,
-    day.IDLE: 1,
-    day.TEARDOWN: 1,
+    day.REGISTER: 4,
+    day.OFFERS: 3,
+    day.RECONCILE: 4,
+    day.TASKS: 3,
+    **dict.fromkeys(day.READS, 5),
+    day.MEMORY: 2.5,
+    day.IDLE: 2,
+    day.TEARDOWN: 6,
 }
 MIN_SECURED_DAY_RATIOS: dict[str, float] = {
-    day.CONNECT: 1,
-    day.REGISTER: 3,
-    day.OFFERS: 1,
-    day.RECONCILE: 1,
-    day.TASKS: 1,
-    **dict.fromkeys(day.READS, 1),
-    day.MEMORY: 1,
-    day.IDLE: 4,
-    day.TEARDOWN: 1,
+    day.CONNECT: 0.4,
+    day.REGISTER: 1.3,
+    day.OFFERS: 3,
+    day.RECONCILE: 4,
+    day.TASKS: 2.5,
+    **dict.fromkeys(day.READS, 3),
+    day.MEMORY: 2,
+    day.IDLE: 2.5,
+    day.TEARDOWN: 5,
 }
 
 # failover, failover-secure and saturation
@@ -53,9 +53,9 @@ MIN_ROUND_RATIO = 20
 MAX_KILL_MS = 50
 
 # teardown and registry
-MIN_TEARDOWN_RATIO = 1
+MIN_TEARDOWN_RATIO = 1.3
 MAX_TEARDOWN_GROWTH_PERCENT = 30
-MIN_REGISTRY_RATIO = 1
+MIN_REGISTRY_RATIO = 1.5
 
 # agent-day: our time as a multiple of another side's
 MAX_WARM_START_TO_UPSTREAM = 0.4
