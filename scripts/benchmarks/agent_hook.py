@@ -4,14 +4,15 @@ import os
 import shutil
 import statistics
 import sys
+from collections.abc import Callable
 
 from harness import http
 from harness.cluster import Daemon, scratch
 from harness.module_agent import Node
 from harness.plugins import modules, stubs
 
-from .limits import MAX_AGENT_HOOK_MS
-from .sides import verdict
+from .direct_call import compare_with_direct, direct_calls
+from .limits import MAX_AGENT_HOOK_TO_DIRECT_CALL
 
 # The test plug-in would record every call in a file.
 PROGRAM = """
@@ -34,12 +35,12 @@ server.wait_for_termination()
 """
 
 
-def round_trips(node: Node) -> list[float]:
-    """Milliseconds, from the metrics before and after each launch."""
+def round_trips(node: Node, call: Callable[[], float]) -> tuple[list[float], list[float]]:
+    """Milliseconds from the metrics before and after each launch, and of direct calls."""
     def totals() -> tuple[float, float]:
         metrics = http.get_json(node.agent.address, "/metrics/snapshot")
         return metrics["plugins/bench/calls"], metrics["plugins/bench/call_seconds"]
-    times = []
+    times, direct = [], []
     for number in range(int(os.environ.get("BENCH_LAUNCHES", "200"))):
         calls, seconds = totals()
         node.run(f"t{number}", "true", "TASK_FINISHED")
@@ -47,7 +48,8 @@ def round_trips(node: Node) -> list[float]:
         # The first launches also find out which methods the program lacks.
         if later_calls == calls + 1:
             times.append((later_seconds - seconds) * 1000)
-    return times
+            direct.append(call())
+    return times, direct
 
 
 def agent_hook() -> int:
@@ -59,7 +61,8 @@ def agent_hook() -> int:
     daemons: list[Daemon] = []
     try:
         node = Node(daemons.append, environment={"LIBPROCESS_METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT": ""}, modules=libraries, hooks="bench")
-        times = round_trips(node)
+        with direct_calls(program) as call:
+            times, direct = round_trips(node, call)
         node.end()
     finally:
         for daemon in reversed(daemons):
@@ -67,4 +70,4 @@ def agent_hook() -> int:
         shutil.rmtree(directory, ignore_errors=True)
     median = statistics.median(times)
     print(f"\na label decorator in Python ({len(times)} launches): median {median:.2f} ms, fastest {min(times):.2f} ms")
-    return verdict([f"the hook adds more than {MAX_AGENT_HOOK_MS} ms"] if median > MAX_AGENT_HOOK_MS else [])
+    return compare_with_direct(median, direct, MAX_AGENT_HOOK_TO_DIRECT_CALL)

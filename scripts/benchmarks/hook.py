@@ -15,8 +15,8 @@ from harness.sim_agent import SimAgent
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, NO_FILTER, task
 
-from .limits import MAX_MASTER_HOOK_MS
-from .sides import verdict
+from .direct_call import compare_with_direct, direct_calls
+from .limits import MAX_MASTER_HOOK_TO_DIRECT_CALL
 
 LAUNCHES = int(os.environ.get("BENCH_LAUNCHES", "200"))
 # Not the test plug-in, which records every call in a file.
@@ -72,8 +72,7 @@ class Launcher:
         self.master.remove()
 
 
-def hook_flags(directory: pathlib.Path) -> dict[str, str]:
-    program = directory / "hook"
+def hook_flags(program: pathlib.Path) -> dict[str, str]:
     program.write_text(f"#!{sys.executable}\nimport sys\nsys.path.insert(0, {str(stubs())!r})\n{PROGRAM}")
     program.chmod(0o755)
     module = {"name": "bench", "parameters": [{"key": "plugin_deadline", "value": "60secs"}]}
@@ -82,12 +81,19 @@ def hook_flags(directory: pathlib.Path) -> dict[str, str]:
 
 def hook() -> int:
     directory = scratch("hook")
+    program = directory / "hook"
     launchers: list[Launcher] = []
     try:
         launchers.append(Launcher({}))
-        launchers.append(Launcher(hook_flags(directory)))
+        launchers.append(Launcher(hook_flags(program)))
+
         # The masters take turns, so that other load affects both alike.
-        rounds = [[launcher.launch(f"t{number}") for launcher in launchers] for number in range(LAUNCHES)]
+        rounds, direct = [], []
+        with direct_calls(program) as call:
+            for number in range(LAUNCHES):
+                rounds.append([launcher.launch(f"t{number}") for launcher in launchers])
+                direct.append(call())
+
         last = launchers[1].agent.wait("RunTaskMessage", lambda run: run.task.name == f"t{LAUNCHES - 1}").task
         assert [label.key for label in last.labels.labels] == ["hook"], last
     finally:
@@ -99,4 +105,4 @@ def hook() -> int:
     print(f"\nan ACCEPT with one task, until its response ({LAUNCHES} launches)\n{'median':>47}{'fastest':>11}")
     for what, figures in (("without hooks", without), ("with a label decorator in Python", hooked), ("the hook adds", added)):
         print(f"  {what:34}" + "".join(f"{figure:8.2f} ms" for figure in figures))
-    return verdict([f"the hook adds more than {MAX_MASTER_HOOK_MS} ms"] if added[0] > MAX_MASTER_HOOK_MS else [])
+    return compare_with_direct(added[0], direct, MAX_MASTER_HOOK_TO_DIRECT_CALL)

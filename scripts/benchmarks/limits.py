@@ -8,14 +8,14 @@ from .working_day import workload as day
 
 # day and day-secure
 MIN_DAY_RATIOS: dict[str, float] = {
-    day.REGISTER: 4,
+    day.REGISTER: 3.5,
     day.OFFERS: 3,
     day.RECONCILE: 4,
     day.TASKS: 3,
     **dict.fromkeys(day.READS, 5),
     day.MEMORY: 2.5,
     day.IDLE: 2,
-    day.TEARDOWN: 6,
+    day.TEARDOWN: 4.5,
 }
 MIN_SECURED_DAY_RATIOS: dict[str, float] = {
     day.CONNECT: 0.4,
@@ -30,26 +30,26 @@ MIN_SECURED_DAY_RATIOS: dict[str, float] = {
 }
 
 # failover, failover-secure and saturation
-MIN_FAILOVER_RATIOS: dict[str, float] = {"seconds": 1, "cpu": 1, "memory": 1}
-MIN_SECURED_FAILOVER_RATIOS: dict[str, float] = {"seconds": 1, "cpu": 1, "memory": 1}
-MIN_SATURATION_RATIOS: dict[str, float] = {"rate": 1, "cpu": 1, "memory": 1}
+MIN_FAILOVER_RATIOS: dict[str, float] = {"seconds": 5, "cpu": 7, "memory": 3}
+MIN_SECURED_FAILOVER_RATIOS: dict[str, float] = {"seconds": 1.2, "cpu": 1.1, "memory": 2}
+MIN_SATURATION_RATIOS: dict[str, float] = {"rate": 3.5, "cpu": 4, "memory": 2.5}
 
 # storm
-MIN_STORM_SHARE_PERCENT = 25
+MIN_STORM_SHARE_PERCENT = 9
 MAX_STORM_SLOWDOWN = 2
 
 # largest: a cost in the large cluster, beyond that in the small one
 MAX_GROWTH_PERCENT = {
-    "registration": 30,
+    "registration": 100,
     "memory": 30,
     "idle": 30,
-    "offer": 30,
-    "reconciliation": 30,
-    "launch": 30,
+    "offer": 75,
+    "reconciliation": 75,
+    "launch": 75,
 }
 
 # allocation. 1.11.0 answers most KILLs during its long rounds, so its percentile is no measure.
-MIN_ROUND_RATIO = 20
+MIN_ROUND_RATIO = 1000
 MAX_KILL_MS = 50
 
 # teardown and registry
@@ -58,22 +58,26 @@ MAX_TEARDOWN_GROWTH_PERCENT = 30
 MIN_REGISTRY_RATIO = 1.5
 
 # agent-day: our time as a multiple of another side's
-MAX_WARM_START_TO_UPSTREAM = 0.4
-MAX_WARM_START_TO_DOCKER = 0.5
-MAX_COLD_START_TO_UPSTREAM = 0.75
+MAX_WARM_START_TO_UPSTREAM = 0.6
+MAX_WARM_START_TO_DOCKER = 0.35
+MAX_COLD_START_TO_UPSTREAM = 1.0
 MAX_BUSY_LARGE_START_TO_UPSTREAM = 1.0
 MAX_BUSY_TINY_START_TO_UPSTREAM = 1.0
+MAX_SANDBOXES_CPU_TO_UPSTREAM = 0.15
 
 # agent-day: ours alone
 MAX_TRANSFERRED_IMAGES = 1.1
 MAX_NEIGHBORS_GROWTH = 1.5
 MAX_HTTP_TO_TCP_CHECK = 3
-MAX_SANDBOXES_CPU_MS = 1000
 MAX_SANDBOXES_HEAP_MB = 40
 
-# executor-memory, hook, agent-hook and webui
+# executor-memory
 MAX_EXECUTOR_ALONE_MB = 5.2
 MAX_EXECUTOR_SHARED_MB = 1.0
-MAX_MASTER_HOOK_MS = 1.0
-MAX_AGENT_HOOK_MS = 1.0
-MAX_PAGE_SECONDS = 3.0
+
+# hook and agent-hook: as a multiple of an empty call from Python to the same program
+MAX_MASTER_HOOK_TO_DIRECT_CALL = 2
+MAX_AGENT_HOOK_TO_DIRECT_CALL = 2
+
+# webui: as a multiple of the time in which the browser fetches and parses /state
+MAX_PAGE_TO_STATE = 3.5

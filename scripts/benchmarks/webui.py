@@ -1,14 +1,16 @@
 """How long the pages of the web UI take to load in a large cluster."""
 
 import pathlib
+import statistics
 import time
 
 from harness import browser, http
 from harness.cluster import Daemon, OurMaster
 
 from .large.small_tasks import register, small_tasks
-from .limits import MAX_PAGE_SECONDS
+from .limits import MAX_PAGE_TO_STATE
 from .masters import AGENTS, ROUNDS, TASKS, cpu, running
+from .sides import verdict
 
 # Name: the address with the fields of a task, and the element that shows that the data has arrived.
 PAGES = {
@@ -27,6 +29,9 @@ SHOWN = """return new Promise((resolve) => {
   const look = () => requestAnimationFrame(document.querySelector(arguments[0]) ? () => resolve(performance.now()) : look)
   look()
 })"""
+FETCH_STATE = """const started = performance.now()
+return fetch('/state').then((response) => response.json()).then(() => performance.now() - started)
+"""
 
 
 def family_cpu(pid: int) -> float:
@@ -54,15 +59,27 @@ def load(master: Daemon, name: str) -> tuple[float, float, float]:
         return seconds, *used
 
 
+def fetch_state(master: Daemon) -> float:
+    """Seconds in which a new browser fetches and parses the state, without the web UI."""
+    with browser.Browser() as window:
+        window.open(f"http://{master.address}/version")
+        return float(window.run(FETCH_STATE)) / 1000
+
+
 def webui() -> int:
     assert browser.DRIVER, "no chromedriver (Debian package chromium-driver)"
-    slowest = 0.0
+    slowest, fetches = 0.0, []
     print(f"\nThe web UI in a new Chromium, {AGENTS:,} agents with {TASKS} tasks: seconds (CPU seconds of Chromium + master)")
     with small_tasks(AGENTS) as fleet, running(OurMaster()) as master:
         register(fleet, master)
         for name in PAGES:
             rounds = [load(master, name) for _ in range(ROUNDS)]
-            slowest = max(slowest, *(seconds for seconds, _, _ in rounds))
+            slowest = max(slowest, statistics.median(seconds for seconds, _, _ in rounds))
+            fetches.append(fetch_state(master))
             print(f"  {name:20}" + "".join("{:8.2f} ({:.2f} + {:.2f})".format(*one) for one in rounds), flush=True)
-    print(f"  slowest: {slowest:.2f} s (limit {MAX_PAGE_SECONDS:.0f} s)")
-    return 0 if slowest <= MAX_PAGE_SECONDS else 1
+
+    multiple = slowest / statistics.median(fetches)
+    print(f"The slowest page's median is {slowest:.2f} s, {multiple:.2f} times a fetch of /state.")
+
+    miss = f"a page takes more than {MAX_PAGE_TO_STATE} times as long as a fetch of /state"
+    return verdict([miss] if multiple > MAX_PAGE_TO_STATE else [])

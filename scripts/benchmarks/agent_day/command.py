@@ -39,7 +39,7 @@ LIMITS = [
     (pulls.TRANSFERRED, None, limits.MAX_TRANSFERRED_IMAGES),
     (neighbors.OWN_GROWTH, None, limits.MAX_NEIGHBORS_GROWTH),
     (rows.CHECK_RATIO, None, limits.MAX_HTTP_TO_TCP_CHECK),
-    (sandboxes.MORE_CPU, None, limits.MAX_SANDBOXES_CPU_MS),
+    (sandboxes.MORE_CPU, "upstream", limits.MAX_SANDBOXES_CPU_TO_UPSTREAM),
     (sandboxes.MORE_HEAP, None, limits.MAX_SANDBOXES_HEAP_MB),
 ]
 

@@ -18,7 +18,7 @@ TASKS_PER_AGENT = 10
 OFFER_CYCLES = 3
 BATCHES = 5  # of launches; each is followed by all reads
 IDLE_SECONDS = 15  # one ping interval
-# The idle row is a mean, because doctor examines the changed tasks in only one of the periods.
+# The idle row is a mean, because doctor's rounds fall into only some of the periods.
 IDLE_PERIODS = int(os.environ.get("BENCH_IDLE_PERIODS", "8"))
 ROLES = 10
 
