@@ -1,6 +1,5 @@
 """What an agent hook adds to a launch: the round trip of its call, as the agent measures it."""
 
-import os
 import shutil
 import statistics
 import sys
@@ -11,7 +10,7 @@ from harness.cluster import Daemon, scratch
 from harness.module_agent import Node
 from harness.plugins import modules, stubs
 
-from .direct_call import compare_with_direct, direct_calls
+from .direct_call import LAUNCHES, compare_with_direct, direct_calls
 from .limits import MAX_AGENT_HOOK_TO_DIRECT_CALL
 
 # The test plug-in would record every call in a file.
@@ -41,7 +40,7 @@ def round_trips(node: Node, call: Callable[[], float]) -> tuple[list[float], lis
         metrics = http.get_json(node.agent.address, "/metrics/snapshot")
         return metrics["plugins/bench/calls"], metrics["plugins/bench/call_seconds"]
     times, direct = [], []
-    for number in range(int(os.environ.get("BENCH_LAUNCHES", "200"))):
+    for number in range(LAUNCHES):
         calls, seconds = totals()
         node.run(f"t{number}", "true", "TASK_FINISHED")
         later_calls, later_seconds = totals()

@@ -12,7 +12,7 @@ from harness.peer import Peer
 from harness.pid_scheduler import PidScheduler
 from harness.sim_agent import CAPABILITIES
 
-from . import limits
+from . import limits, sides
 from .large.small_tasks import register, small_tasks
 from .masters import MASTERS, cpu, running
 
@@ -31,16 +31,18 @@ def registry():
             times[size].append((name, [admit(master.address, peer, f"new-{number}") for number in range(WRITES)]))
             print(f"{name}: {(cpu(master) - before) * 1000 / WRITES:.2f} ms CPU for an agent beyond {size:,}")
             print(f"{name}: a registry of {http.get_json(master.address, '/metrics/snapshot')['registrar/registry_size_bytes']:,.0f} bytes")
-    worst = 0
+    misses = []
     for size, results in times.items():
         print(f"\nOne more agent is registered, {size:,} admitted before ({WRITES} times)")
         for name, took in results:
             took.sort()
             print(f"  {name:22} median {statistics.median(took):9.2f} ms   90 % {took[len(took) * 9 // 10]:9.2f} ms   worst {took[-1]:9.2f} ms")
         upstream, ours = (statistics.median(took) for _, took in results)
-        worst = max(worst, ours / upstream)
+        limit = max(ratio for agents, ratio in limits.MIN_REGISTRY_RATIOS.items() if agents <= size)
+        if upstream / ours < limit:
+            misses.append(f"with {size:,} agents, ours is less than {limit} times as fast")
         print(f"  ratio ours/upstream    {ours / upstream:16.3f}")
-    return 0 if worst * limits.MIN_REGISTRY_RATIO <= 1 else 1
+    return sides.verdict(misses)
 
 
 def admit(master, peer, name, seconds=60):

@@ -15,6 +15,9 @@ from .sides import verdict
 METHOD = "/mesos.plugin.v1.Plugin/Initialize"
 TIMEOUT_SECONDS = 60
 
+LAUNCHES = int(os.environ.get("BENCH_LAUNCHES", "200"))
+assert LAUNCHES >= 20, "BENCH_LAUNCHES must be at least 20, because the first calls are slower"
+
 
 @contextlib.contextmanager
 def direct_calls(program: pathlib.Path) -> Iterator[Callable[[], float]]:

@@ -1,7 +1,6 @@
 """What a master hook adds to the time of a launch."""
 
 import json
-import os
 import pathlib
 import shutil
 import statistics
@@ -15,10 +14,9 @@ from harness.sim_agent import SimAgent
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, NO_FILTER, task
 
-from .direct_call import compare_with_direct, direct_calls
+from .direct_call import LAUNCHES, compare_with_direct, direct_calls
 from .limits import MAX_MASTER_HOOK_TO_DIRECT_CALL
 
-LAUNCHES = int(os.environ.get("BENCH_LAUNCHES", "200"))
 # Not the test plug-in, which records every call in a file.
 PROGRAM = """
 import concurrent.futures, os, grpc

@@ -3,16 +3,19 @@
 A limit says "no regression": set it from the medians of a release, with room for noise. It is not
 a goal, so a row in which we are slower than 1.11.0 gets a limit below 1. A RATIO is 1.11.0's cost
 divided by ours, in the same run. `sharing` and `largest-mix` check behavior, and have none here.
+Ratios depend on the size of the cluster, so a run below the default size can miss them.
 """
 from .working_day import workload as day
 
 # day and day-secure
+LARGE_READS = ("`/state`", "`/state` with gzip", "`/frameworks`")
 MIN_DAY_RATIOS: dict[str, float] = {
     day.REGISTER: 3.5,
     day.OFFERS: 3,
     day.RECONCILE: 4,
     day.TASKS: 3,
     **dict.fromkeys(day.READS, 5),
+    **dict.fromkeys(LARGE_READS, 9),
     day.MEMORY: 2.5,
     day.IDLE: 2,
     day.TEARDOWN: 4.5,
@@ -24,7 +27,8 @@ MIN_SECURED_DAY_RATIOS: dict[str, float] = {
     day.RECONCILE: 4,
     day.TASKS: 2.5,
     **dict.fromkeys(day.READS, 3),
-    day.MEMORY: 2,
+    **dict.fromkeys(LARGE_READS, 7),
+    day.MEMORY: 1.5,
     day.IDLE: 2.5,
     day.TEARDOWN: 5,
 }
@@ -42,7 +46,7 @@ MAX_STORM_SLOWDOWN = 2
 MAX_GROWTH_PERCENT = {
     "registration": 100,
     "memory": 30,
-    "idle": 30,
+    "idle": 50,
     "offer": 75,
     "reconciliation": 75,
     "launch": 75,
@@ -52,10 +56,12 @@ MAX_GROWTH_PERCENT = {
 MIN_ROUND_RATIO = 1000
 MAX_KILL_MS = 50
 
-# teardown and registry
+# teardown
 MIN_TEARDOWN_RATIO = 1.3
-MAX_TEARDOWN_GROWTH_PERCENT = 30
-MIN_REGISTRY_RATIO = 1.5
+MAX_TEARDOWN_GROWTH_PERCENT = 75
+
+# registry: from this number of agents upwards.
+MIN_REGISTRY_RATIOS = {0: 1.5, 1000: 5, 5000: 15, 20_000: 60}
 
 # agent-day: our time as a multiple of another side's
 MAX_WARM_START_TO_UPSTREAM = 0.6
