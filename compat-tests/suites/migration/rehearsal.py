@@ -61,6 +61,12 @@ def package_0_6_0(packages):
     rehearsal_files.add_release(packages, "0.6.0")
 
 
+@pytest.fixture(scope="module", params=["0.6.0", "0.7.0"])
+def earlier_release(packages, request):
+    rehearsal_files.add_release(packages, request.param)
+    return request.param
+
+
 @pytest.fixture
 def boot(files):
     """boot(name, *trees, systemd) returns a machine that can run Apache Mesos."""
@@ -204,11 +210,11 @@ def test_a_secured_cluster_upgrades_0_6_0_and_returns_to_it_and_to_apache(packag
 
 
 @long
-def test_a_secured_cluster_follows_the_manual_from_0_6_0_and_back(package_0_6_0, fleet):
+def test_a_secured_cluster_follows_the_manual_to_upgrade_and_roll_back(earlier_release, fleet):
     cluster, databases = fleet(["root-disk"], secured=True)
     guide = UpgradeGuide(cluster)
     with contextlib.closing(databases):
-        cluster.start("0.6.0")
+        cluster.start(earlier_release)
         databases.add()
 
         guide.prepare()
@@ -216,7 +222,7 @@ def test_a_secured_cluster_follows_the_manual_from_0_6_0_and_back(package_0_6_0,
         databases.check("after the upgrade")
 
         databases.add()
-        guide.roll_back()
+        guide.roll_back(earlier_release)
         databases.check("after the rollback")
         databases.restart_and_count()
 

@@ -1,4 +1,4 @@
-"""Upgrades a rehearsal's cluster from 0.6.0, and rolls it back, with the commands of the manual."""
+"""Upgrades a rehearsal's cluster from an earlier release, and rolls it back, as the manual says."""
 
 import os
 import shutil
@@ -65,15 +65,17 @@ class UpgradeGuide:
             self.verify(UPGRADE)
             assert_runs(machine, daemon, self.packages / "ours.deb")
 
-    def roll_back(self) -> None:
+    def roll_back(self, release: str) -> None:
+        series = release.rpartition(".")[0]
+
         for machine, daemon in reversed(self.daemons):
-            printed = machine.run(adapted(ROLL_BACK, "all-preflight", {"=1.11": "=0.6"}))
+            printed = machine.run(adapted(ROLL_BACK, "all-preflight", {"=1.11": f"={series}"}))
             assert "It would start here" in printed, printed
             self.on_workstation(step(ROLL_BACK, "workstation-snapshot").script)
 
-            self.give(machine, "0.6.0.deb", "earlier.deb")
+            self.give(machine, f"{release}.deb", "earlier.deb")
             names = {"mesos_1.11.0-*.deb": "earlier.deb", "mesos-slave": f"mesos-{daemon}"}
             machine.run(adapted(ROLL_BACK, "back", names))
 
             self.verify(ROLL_BACK)
-            assert_runs(machine, daemon, self.packages / "0.6.0.deb")
+            assert_runs(machine, daemon, self.packages / f"{release}.deb")
