@@ -13,6 +13,7 @@ from harness.docker_tasks import container
 from harness.linux_agent import linux_agent
 from harness.long import long
 from harness.persistent_volumes import agent_with_volumes, directory_of, volume
+from harness.sim_agent import ENDED
 from harness.waiting import eventually, never
 
 REASON = cgroups.why_not() or dockerd.why_not()
@@ -122,10 +123,18 @@ def test_an_agent_that_starts_before_the_daemon_waits_for_it(daemon, site):
     site.reaches(task, "TASK_FINISHED")
 
 
-def test_tasks_outside_the_agents_pid_namespace_survive_and_still_end(daemon):
+def agent_in_its_own_pid_namespace():
     own_pids = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    flags = {"containerizers": "docker", "docker_socket": dockerd.SOCKET, "launcher": "posix", "isolation": "posix/cpu"}
-    with linux_agent(prefix=own_pids, **flags) as site:
+    return linux_agent(prefix=own_pids, containerizers="docker", docker_socket=dockerd.SOCKET,
+                       launcher="posix", isolation="posix/cpu")
+
+
+def remove_container(site, task):
+    dockerd.docker("rm", "-f", f"mesos-{sandbox(site, task).resolve().name}")
+
+
+def test_tasks_outside_the_agents_pid_namespace_survive_and_still_end(daemon):
+    with agent_in_its_own_pid_namespace() as site:
         fails = f"{after('up')}; exit 1"
         plain, temporary = site.launch(fails, container()), site.launch(fails, with_parameter("rm", "true"))
         survivor, removed = site.launch(after("up"), container()), site.launch(after("never"), container())
@@ -141,11 +150,31 @@ def test_tasks_outside_the_agents_pid_namespace_survive_and_still_end(daemon):
         with outage(daemon):
             for task in survivor, removed:
                 wait_for_text(site, task, "stderr", "Lost the connection to the Docker daemon")
-        dockerd.docker("rm", "-f", f"mesos-{sandbox(site, removed).resolve().name}")
+        for task in survivor, removed:
+            wait_for_text(site, task, "stderr", "Reconnected to the Docker daemon")
+
+        remove_container(site, removed)
         site.reaches(removed, "TASK_FAILED")
-        wait_for_text(site, survivor, "stderr", "Reconnected to the Docker daemon")
         (sandbox(site, survivor) / "up").touch()
         site.reaches(survivor, "TASK_FINISHED")
+
+
+@long
+def test_an_unseen_container_that_is_removed_before_the_reconnection_fails_its_task(daemon):
+    with agent_in_its_own_pid_namespace() as site:
+        task = site.launch(after("never"), container())
+        site.reaches(task, "TASK_RUNNING")
+
+        with outage(daemon):
+            wait_for_text(site, task, "stderr", "Lost the connection to the Docker daemon")
+            frozen = hung.freeze(site.agent, task)
+        remove_container(site, task)
+        for pid in frozen:
+            os.kill(pid, signal.SIGCONT)
+
+        # The executor waits a minute for Docker to report an exit status.
+        end = site.batch.scheduler.update_to(task, ENDED, seconds=120)
+        assert end["state"] == "TASK_FAILED", end
 
 
 def test_a_volume_is_held_until_the_daemon_confirms_the_end_of_its_container(daemon):
