@@ -18,7 +18,8 @@ from harness.messages import make
 from harness.pid_scheduler import PidScheduler
 from harness.resource_provider import disks, subscribed
 from harness.scripted_registry import Registry, container, digest, ranged
-from harness.storage import find, perform
+from harness.sim_agent import ENDED
+from harness.storage import find, standing
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import NO_FILTER
@@ -211,17 +212,31 @@ def test_a_resource_provider_has_its_id_its_disks_and_what_it_had_to_tell(contai
     assert status == containers.about["operation"]
 
 
+def run_with_the_disk(containers, commands):
+    """Returns each task's last status. The last task gets the provider's disk."""
+    scheduler, kinds = containers.scheduler, boxes.kinds()
+    for attempt in range(5):
+        offers = standing(containers, "MOUNT")
+        # Apart from the disk, the offers may hold only what one ended task has released.
+        tasks = [command_task(f"new-{name}-{attempt}", offers[0], text, 0.01, 8, **kinds[name])
+                 for name, text in commands.items()]
+        tasks[-1]["resources"].append(find(offers, "MOUNT"))
+        scheduler.launch(offers, tasks, filters=NO_FILTER)
+
+        ends = [next(s for s in scheduler.acknowledged(task["name"]) if s["state"] in ENDED)
+                for task in tasks]
+        # A provider's report can invalidate an offer at any time.
+        if all(end.get("reason") != "REASON_INVALID_OFFERS" for end in ends):
+            break
+    return ends
+
+
 def test_images_and_volumes_are_of_use_to_new_tasks(containers):
     kept = "test $(cat data/file) = kept"
     commands = {"image": "read text < /image; test \"$text\" = 'of the image'", "csi": kept, "disk": kept}
 
-    def launch(offers):
-        tasks = [command_task(f"new-{name}", offers[0], text, **boxes.kinds()[name]) for name, text in commands.items()]
-        tasks[-1]["resources"].append(find(offers, "MOUNT"))
-        return [{"type": "LAUNCH", "launch": {"task_infos": tasks}}]
-    perform(containers, "MOUNT", launch, "UPDATE")
-    ends = {name: containers.scheduler.update_to(f"new-{name}", ["TASK_FINISHED", *ENDS]) for name in commands}
-    assert {end["state"] for end in ends.values()} == {"TASK_FINISHED"}, ends
+    ends = run_with_the_disk(containers, commands)
+    assert [end["state"] for end in ends] == ["TASK_FINISHED"] * len(commands), ends
 
 
 @pytest.mark.skipif(not pathlib.Path("/usr/lib/cni/bridge").exists(), reason="not installed: containernetworking-plugins")
