@@ -175,6 +175,7 @@ def test_an_unseen_container_that_is_removed_before_the_reconnection_fails_its_t
         # The executor waits a minute for Docker to report an exit status.
         end = site.batch.scheduler.update_to(task, ENDED, seconds=120)
         assert end["state"] == "TASK_FAILED", end
+        assert end["message"] == "Failed to get exit status of container"
 
 
 def test_a_volume_is_held_until_the_daemon_confirms_the_end_of_its_container(daemon):
