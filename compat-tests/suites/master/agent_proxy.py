@@ -126,6 +126,40 @@ def test_a_firewall_rule_closes_the_route(own_master):
     assert [http.get(master.address, path).status for path in ("/master/agent-proxy", "/agent-proxy", "/master/agent-proxy/x")] == [403] * 3
 
 
+def test_the_flag_removes_the_route_and_hides_commands(site, tmp_path):
+    def command(cluster):
+        query = f"framework_id={cluster.sandbox.split('/')[2]}&task_id=t"
+        with mock.patch.object(http, "CREDENTIALS", "all:s"):
+            return http.get_json(cluster.master.address, f"/task-command?{query}")["command"]
+
+    with contextlib.ExitStack() as ending:
+        closed = Proxied(tmp_path, ending, agent_proxy="false")
+        assert closed.ask().status == 404
+        assert command(closed) is None
+    assert "page.html" in command(site)
+
+
+@pytest.mark.parametrize("flags, cause, status", [
+    ({"agent_proxy": "false"}, "--agent_proxy=false", 1),
+    ({"firewall_rules": '{"disabled_endpoints": {"paths": ["/master/agent-proxy"]}}'},
+     "'/master/agent-proxy' is disabled by its --firewall_rules", 4),
+], ids=["flag", "rule"])
+def test_with_a_closed_route_logs_are_read_directly(tmp_path, flags, cause, status):
+    with contextlib.ExitStack() as ending:
+        site = Proxied(tmp_path, ending, asks="false", **flags)
+        mesos = Mesos(tmp_path, site.master.address)
+        mesos.environment["MESOS_CLI_SECRET"] = "s"
+        logs = "task logs t page.html --principal all"
+        assert mesos(logs) == "<b>\n"
+
+        refused = mesos(logs, "--via=master", status=status)
+        assert cause in refused and "--acls" not in refused
+
+        site.agent.kill()
+        unreachable = mesos(logs, status=3)
+        assert cause in unreachable and f"{site.agent.address} does not answer" in unreachable
+
+
 def test_an_agent_that_dies_is_noticed_and_named(tmp_path):
     with contextlib.ExitStack() as ending:
         site = Proxied(tmp_path, ending)

@@ -12,6 +12,7 @@ from harness import browser, cluster as clusters, http
 from harness.browser import chromium, window  # noqa: F401
 from harness.cluster import BIN_DIR, plain_environment
 from harness.operator import Operator
+from harness.own_cluster import OwnCluster
 from harness.waiting import eventually
 from suites.tools.support.peopled import ODD, Peopled
 
@@ -106,6 +107,32 @@ def test_people_find_their_way_to_what_a_task_wrote(busy):
 
 
 ours = pytest.mark.ours_only("the pages are ours")
+
+
+@ours
+@pytest.mark.needs("mesos-execute", "mesos-agent")
+@pytest.mark.parametrize("flags, cause", [
+    ({"agent_proxy": "false"}, "--agent_proxy"),
+    ({"firewall_rules": '{"disabled_endpoints": {"paths": ["/master/agent-proxy"]}}'},
+     "--firewall_rules"),
+], ids=["flag", "rule"])
+def test_with_a_closed_proxy_the_page_reads_the_agent(daemons, window, flags, cause):
+    site = OwnCluster(daemons, master_flags=flags, hostname="localhost")
+    arguments = [f"--master={site.master.address}", "--name=counts", "--command=expr 4700 + 11"]
+    subprocess.run([BIN_DIR / "mesos-execute", *arguments], env=plain_environment(),
+                   capture_output=True, timeout=60, check=True)
+
+    window.open(f"http://{site.master.address}/")
+    window.click("counts")
+    window.see("4711\n")
+    window.click("Sandbox")
+    window.see("stdout")
+    link = window.run("return [...document.links].find(link => link.text === 'Download').href")
+    assert link.startswith(f"http://localhost:{site.agent.port}/files/download?")
+
+    site.agent.kill()
+    window.click("stdout")
+    window.see(cause)
 
 
 @ours

@@ -64,6 +64,13 @@ impl Failure {
         }
     }
 
+    /// Whether the server's `--firewall_rules` refused the request.
+    pub fn is_by_firewall_rule(&self) -> bool {
+        self.refusal
+            .as_ref()
+            .is_some_and(Refusal::is_by_firewall_rule)
+    }
+
     /// Whether a caller that can wait should repeat a read, although the client's own attempts have failed.
     pub fn is_transient(&self) -> bool {
         self.is_transient

@@ -11,6 +11,15 @@ pub struct Refusal {
     pub body: String,
 }
 
+impl Refusal {
+    /// Whether `--firewall_rules` refused the request, so that no ACL or password would help.
+    pub(crate) fn is_by_firewall_rule(&self) -> bool {
+        self.status == 403
+            && self.body.starts_with("Endpoint '")
+            && self.body.ends_with("' is disabled")
+    }
+}
+
 impl Access {
     /// Names invisible characters in the secret, a likely cause of its rejection.
     fn secret_hint(&self) -> &'static str {
@@ -49,7 +58,15 @@ impl Server {
             .credential
             .as_ref()
             .map(|(principal, _)| principal);
-        let acl = super::acl_names::hint(what);
+        let refusal = Refusal {
+            status: status.as_u16(),
+            body: text,
+        };
+        let hint = if refusal.is_by_firewall_rule() {
+            " by its --firewall_rules".to_owned()
+        } else {
+            super::acl_names::hint(what)
+        };
         let (kind, sentence) = match (status.as_u16(), principal) {
             (401, Some(who)) => (
                 Kind::Denied,
@@ -68,18 +85,17 @@ impl Server {
             }
             (403, Some(who)) => (
                 Kind::Denied,
-                format!("does not allow {what} for '{who}'{detail}{acl}"),
+                format!("does not allow {what} for '{who}'{detail}{hint}"),
             ),
-            (403, None) => (Kind::Denied, format!("does not allow {what}{detail}{acl}")),
+            (403, None) => (Kind::Denied, format!("does not allow {what}{detail}{hint}")),
             (404, _) => (Kind::NotFound, format!("has no {what} (404){detail}")),
             (501, _) => (Kind::Other, format!("does not implement {what}")),
             (502..=504, _) => (Kind::Unreachable, format!("cannot serve {what}{detail}")),
             (code, _) => (Kind::Other, format!("refused {what} ({code}){detail}")),
         };
         let mut failure = kind.because(format!("{self} {sentence}"));
-        let status = status.as_u16();
-        failure.refusal = Some(Refusal { status, body: text });
+        failure.refusal = Some(refusal);
         // 503 has been waited out already, and 504 means that a proxy's time limit has expired.
-        Err(failure.transient_if(matches!(status, 429 | 500 | 502)))
+        Err(failure.transient_if(matches!(status.as_u16(), 429 | 500 | 502)))
     }
 }

@@ -64,6 +64,8 @@ pub struct Context {
     pub authorizer: SharedAuthorizer,
     /// Knows which agents have authenticated.
     pub authenticator: security::Authenticator,
+    /// `--agent_proxy`: whether callers get the agents' files and the tasks' commands.
+    pub agent_proxy: bool,
     pub proxy_credentials: crate::flags::ProxyCredentials,
     /// Of schedulers' calls, by stream.
     pub turns: Turns,
@@ -146,7 +148,9 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
     router = kill_task::routes(router, &context);
     router = diagnosis::routes(router, &context);
     router = explain::routes(router, &context);
-    router = agent_proxy::routes(router, &context);
+    if context.agent_proxy {
+        router = agent_proxy::routes(router, &context);
+    }
     let with = |context: &Arc<Context>| context.clone();
     let c = with(&context);
     router = router.route(

@@ -148,6 +148,7 @@ MASTER: dict[str, Group] = {
         "authentication_v0_timeout": TIME,
         "authenticators": values("crammd5", "kerberos"),
         "http_framework_authenticators": values("basic", "org_unknown jwt"),
+        "agent_proxy": SWITCH,
         "agent_proxy_credentials": values("none all authenticated", "some"),
         "rate_limits": message({"limits": [{"principal": "a", "qps": 5}]},
                                odd=({"aggregate_default_qps": 0}, {"limits": [{"principal": "a"}] * 2})),

@@ -19,7 +19,9 @@ pub const INTERVAL: Duration = Duration::from_millis(500);
 const PIECE: u64 = 1 << 16;
 /// How long an agent may take to accept a connection before the master is asked instead.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-const NO_PROXY: &str = "cannot proxy file reads to agents (Apache Mesos has no such endpoint)";
+const PROXY: &str = "/master/agent-proxy";
+const NO_PROXY: &str = "cannot proxy file reads to agents: it runs with --agent_proxy=false, or is \
+                        Apache Mesos, which has no such endpoint";
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
 enum Via {
@@ -55,15 +57,29 @@ impl Route {
             return Ok((agent, None));
         }
         let master = cluster.master.clone();
-        let response = master
-            .probe("/master/agent-proxy", master.headers()?)
-            .await?;
-        if response.status == StatusCode::NOT_FOUND {
-            let text = format!("{master} {NO_PROXY}");
-            return Err(out_of_reach.map_or(Failure::new(&text), |failure| failure.and(&text)));
-        }
-        Ok((master, Some(id.to_owned())))
+        let Some(closed) = why_proxy_is_closed(&master).await? else {
+            return Ok((master, Some(id.to_owned())));
+        };
+
+        // Callers wait for an agent that restarts, so its failure decides the kind.
+        Err(match out_of_reach {
+            Some(failure) => failure.and(&closed.to_string()),
+            None => closed,
+        })
     }
+}
+
+/// `None` if the master forwards reads to agents.
+async fn why_proxy_is_closed(master: &Server) -> Result<Option<Failure>, Failure> {
+    let response = master.probe(PROXY, master.headers()?).await?;
+    Ok(match response.status {
+        StatusCode::NOT_FOUND => Some(Failure::new(format!("{master} {NO_PROXY}"))),
+        StatusCode::FORBIDDEN => {
+            let failure = master.accepted(PROXY, response).await.err();
+            failure.filter(Failure::is_by_firewall_rule)
+        }
+        _ => None,
+    })
 }
 
 /// Takes the bytes of a file.
@@ -155,7 +171,7 @@ impl Remote {
     fn url(&self, verb: &str, query: &str) -> String {
         let query = format!("path={}{query}", percent_encode(&self.path));
         match self.behind.as_deref().map(percent_encode) {
-            Some(id) => format!("/master/agent-proxy?agent_id={id}&endpoint=/files/{verb}&{query}"),
+            Some(id) => format!("{PROXY}?agent_id={id}&endpoint=/files/{verb}&{query}"),
             None => format!("/files/{verb}?{query}"),
         }
     }

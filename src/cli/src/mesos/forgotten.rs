@@ -39,8 +39,8 @@ pub async fn read<T: DeserializeOwned>(
         percent_encode(id)
     );
     match master.get(&path).await {
-        // It may be the master that lacks the route.
-        Err(other) if other.kind == Kind::NotFound => Err(failure),
+        // It may be the master that lacks the route, or has closed it.
+        Err(other) if other.kind == Kind::NotFound || other.is_by_firewall_rule() => Err(failure),
         answered => answered,
     }
 }

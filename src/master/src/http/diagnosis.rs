@@ -163,7 +163,8 @@ fn launching_tasks(context: &Context, state: &State, request: &Request) -> Value
     tasks.map(entry).collect()
 }
 
-/// `command` is null unless the caller may view the task and read its sandbox. `kill` is there while a visible task is being killed.
+/// `command` is null unless the master serves sandboxes, and the caller may view the task and read
+/// its sandbox. `kill` is there while a visible task is being killed.
 fn task_command(context: &Context, state: &State, request: &Request) -> Value {
     let find = || {
         let (framework, id) = (
@@ -194,7 +195,7 @@ fn task_command(context: &Context, state: &State, request: &Request) -> Value {
         if !may(Action::ViewTask) || !asker.viewer().sees_framework(&framework.info) {
             return None;
         }
-        let command = task.command.as_deref();
+        let command = task.command.as_deref().filter(|_| context.agent_proxy);
         let mut found = json!({ "command": command.filter(|_| may(Action::AccessSandbox)) });
         if let Some(since) = task.unhealthy_since {
             found["unhealthy_since"] = json!(since);

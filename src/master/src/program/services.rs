@@ -110,6 +110,7 @@ impl Services<'_> {
                 (plugins, &metrics, authenticator.passwords()),
             )?,
             authenticator,
+            agent_proxy: flags.security.agent_proxy,
             proxy_credentials: flags.security.agent_proxy_credentials,
             handle: handle.clone(),
             leader,

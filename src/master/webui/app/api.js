@@ -86,6 +86,11 @@ const denied = new Set() // "agent/path" of the reads that the master last refus
 
 export const isDenied = (id, path) => denied.has(`${id}/${path}`)
 
+const CLOSED_PROXY = {
+  403: "The master's --firewall_rules, or a proxy in front of it, disable /master/agent-proxy",
+  404: 'The master does not forward reads to agents: see its --agent_proxy',
+}
+
 // What GET of an agent's endpoint answers.
 export async function fromAgent(agent, path, parameters) {
   try {
@@ -95,10 +100,12 @@ export async function fromAgent(agent, path, parameters) {
     return answer
   } catch (error) {
     if (error.status === 403) denied.add(`${agent.id}/${path}`)
-    // The master lacks the route, does not reach the agent, or leaves the decision to the agent.
-    if (!(error.relayed ? [403, 502, 504] : [404]).includes(error.status)) throw error
+    // The master lacks the route or has closed it, does not reach the agent, or leaves the decision to the agent.
+    if (!(error.relayed ? [403, 502, 504] : [403, 404]).includes(error.status)) throw error
     const process = path.startsWith('files/') ? '' : `/${agent.pid.split('@')[0]}`
-    const answer = await elsewhere(`${agentHost(agent)}${process}/${path}`, parameters).catch((own) => Promise.reject(error.relayed ? error : own))
+    const answer = await elsewhere(`${agentHost(agent)}${process}/${path}`, parameters).catch((own) => {
+      throw error.relayed ? error : new Error(`${own.message}. ${CLOSED_PROXY[error.status]}`)
+    })
     direct.add(agent.id)
     return answer
   }
