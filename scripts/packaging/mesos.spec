@@ -22,6 +22,9 @@ Provides: aventer-mesos = %{version}
 %define list_settings find %{settings_paths} -depth -print 2>/dev/null
 %define save_settings if [ -d %{settings} ]; then rm -rf %{settings}/*; %{list_settings} >%{settings}/list; cp -a --parents -t %{settings} %{settings_paths} 2>/dev/null || true; fi
 %define restore_settings if [ -f %{settings}/list ]; then %{list_settings} | grep -vxFf %{settings}/list | xargs -r -d '\\n' rm -d; (cd %{settings} && [ ! -d etc ] || cp -an etc/. /etc) || true; fi
+# The masters of Apache Mesos and clusterd serve no sandboxes, so a switch from them writes this file, which mesos-init-wrapper reads.
+%define closed_proxy /usr/share/mesos-closed-agent-proxy
+%define close_proxy echo 'This file makes --agent_proxy false. To override it, set MESOS_AGENT_PROXY in /etc/default/mesos-master.' >%{closed_proxy}
 # Running executors of releases up to 0.6.0 start it for each connection, also after a rollback.
 %define relay /usr/libexec/mesos/mesos-tls-relay
 # Each Python 3 release has its own directory.
@@ -48,6 +51,7 @@ mv usr/share/zsh/vendor-completions usr/share/zsh/site-functions
 %pre
 # Only aventer-mesos has its daemons beside the wrapper. A wrapper alone may have been installed by hand.
 if [ "$1" -eq 1 ] && [ -e /usr/bin/mesos-init-wrapper ] && [ -f /usr/bin/mesos-agent ] && [ ! -L /usr/bin/mesos-agent ]; then
+  %{close_proxy}
   mkdir -p -m 700 %{settings}
   mkdir -p %{kept}
   rpm -ql aventer-mesos 2>/dev/null | grep -Ex '/usr/lib(64)?/[^/]*[.](so[.0-9]*|jar)' | grep -v '/libmesos[.]so$' |
@@ -55,6 +59,7 @@ if [ "$1" -eq 1 ] && [ -e /usr/bin/mesos-init-wrapper ] && [ -f /usr/bin/mesos-a
 fi
 %{save_settings}
 if [ "$1" -gt 1 ] && [ ! -e %{kept} ]; then
+  %{close_proxy}
   mkdir -p %{kept}
   find /usr/lib*/libmesos-[0-9]*.so /usr/lib*/python*/site-packages/mesos* /usr/share/java/mesos-*.jar -type f \
     -exec cp -al --parents -t %{kept} {} + 2>/dev/null || true
@@ -108,7 +113,7 @@ find /usr/bin/ -maxdepth 1 \( -name mesos-master -o -name mesos-agent \) -xtype 
 find %{libraries} -maxdepth 1 -name 'libmesos-[0-9]*.so' -xtype l -delete
 [ -e /usr/share/mesos/python/zz-mesos.pth ] || rm -f /usr/lib/python3.*/site-packages/zz-mesos.pth
 # Unless another one of these packages has taken its place.
-[ -e /usr/bin/mesos-preflight ] || rm -rf %{kept} %{settings}
+[ -e /usr/bin/mesos-preflight ] || rm -rf %{kept} %{settings} %{closed_proxy}
 /sbin/ldconfig
 
 %files -f %{_builddir}/bindings
