@@ -15,9 +15,15 @@ def why_not() -> str | None:
     return cgroups.why_not() or (None if BUSYBOX.exists() else "not installed: busybox-static")
 
 
+def write(directory: pathlib.Path, name: str, *files: str) -> None:
+    """The image also has these empty files."""
+    links = [(f"bin/{one}", tarfile.SYMTYPE, "busybox") for one in ("sh", "cat", "grep", "ls", "sleep")]
+    empty = [(path, tarfile.REGTYPE, b"") for path in files]
+    forge(directory, name, ("bin/busybox", tarfile.REGTYPE, BUSYBOX.read_bytes()), *links, *empty)
+
+
 def flags(directory: pathlib.Path, *isolators: str) -> Json:
     """Writes the image to `directory`, and returns the flags of an agent that finds it there."""
-    links = [(f"bin/{name}", tarfile.SYMTYPE, "busybox") for name in ("sh", "cat", "grep", "ls", "sleep")]
-    forge(directory, "plain", ("bin/busybox", tarfile.REGTYPE, BUSYBOX.read_bytes()), *links)
+    write(directory, "plain")
     isolation = ",".join(["filesystem/linux", "docker/runtime", *isolators])
     return {"isolation": isolation, "image_providers": "docker", "docker_registry": directory, "docker_store_dir": directory / "store"}

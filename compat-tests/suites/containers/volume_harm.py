@@ -1,33 +1,54 @@
 """Tasks write rows to persistent volumes through kills, relaunches, restarts and switches, and come to no more harm than on 1.11.0.
 
-A case fails if an acknowledged row is missing, two containers write at once, a process is ended without an order, or a task fails
-or never starts. A task may wait for a writer. The exceptions are in support/harm/expected.py.
+A case fails if an acknowledged row is missing, a task does not find its predecessor's rows, two containers write at once, a process
+is ended without an order, or a task fails or never starts. A task may wait for a writer. Between two launches, the image, the user,
+the path, the executor or a file in the sandbox can change. The exceptions are in support/harm/expected.py.
 
 The short form has the first 35 seeds, and COMPAT_LONG has 300. COMPAT_HARM_SEEDS=17,300-599 plays only those seeds.
+COMPAT_HARM_PODMAN=1 plays only the cases with Docker containers under our agent, and with Podman.
 """
 
+import contextlib
 import dataclasses
 import os
 
 import pytest
 
-from harness import dockerd, plain_image
+from harness import dockerd, messages, plain_image, podman
 from harness.docker_tasks import running_daemon
-from suites.containers.support.harm import cases, expected, runner
+from suites.containers.support.harm import cases, expected, images, runner
 
 REASON = plain_image.why_not() or dockerd.why_not()
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
 SAMPLE = [*cases.FORMER_FAULTS, *cases.OTHERS, *map(cases.draw, range(35))]
 
 
-def chosen_cases():
+def seeded_cases():
     if spans := os.environ.get("COMPAT_HARM_SEEDS"):
         ends = [span.split("-") for span in spans.split(",")]
         return [cases.draw(seed) for end in ends for seed in range(int(end[0]), int(end[-1]) + 1)]
     return SAMPLE + [cases.draw(seed) for seed in range(35, 300) if os.environ.get("COMPAT_LONG")]
 
 
-daemon = pytest.fixture(running_daemon, name="daemon", scope="module")
+def chosen_cases():
+    def suits_podman(case):
+        return case.executor.endswith("docker") and "apache" not in case.agent
+
+    return [case for case in seeded_cases() if suits_podman(case) or not images.WITH_PODMAN]
+
+
+@pytest.fixture(scope="module")
+def daemon(tmp_path_factory):
+    if images.WITH_PODMAN:
+        messages.pool()
+        dockerd.DIRECTORY.mkdir(parents=True, exist_ok=True)
+        engine = podman.service(tmp_path_factory.mktemp("podman"), dockerd.SOCKET)
+    else:
+        engine = contextlib.contextmanager(running_daemon)()
+
+    with engine:
+        images.make_docker_images()
+        yield
 
 
 @pytest.fixture(scope="module")
@@ -52,10 +73,12 @@ def test_a_case_does_only_the_harm_that_is_known(outcomes, target, case):
         assert not absent, f"no {', '.join(map(' '.join, sorted(absent)))}: {case}"
 
 
-def test_each_limit_of_ours_is_one_of_apache_mesos_too():
+def test_ours_may_harm_only_a_task_that_fails_or_loses_rows_on_apache_mesos():
     for case in map(cases.draw, range(5000)):
-        if ours := expected.possible(case, "ours", "ours"):
-            assert expected.certain_on_apache(case) and ours <= expected.possible(case, "upstream", "upstream"), case
+        theirs = expected.possible(case, "upstream", "upstream")
+        for kind, victim in expected.possible(case, "ours", "ours"):
+            assert kind in ("missing", "refused"), case
+            assert theirs & {("missing", victim), ("failed", victim), ("failed", "first")}, case
 
 
 def test_the_sample_has_every_value_of_every_dimension():

@@ -1,14 +1,12 @@
 """The Docker containerizer with `--docker=podman` and Podman's API service."""
 
-import subprocess
 import urllib.request
 
 import pytest
 
-from formats.machine import GATEWAY, own_network
-from harness import dockerd, http
+from formats.machine import GATEWAY
+from harness import dockerd, http, podman
 from harness.cli import Mesos
-from harness.cluster import SCRATCH
 from harness.linux_agent import linux_agent
 from harness.long import current_system
 from harness.waiting import eventually
@@ -21,26 +19,9 @@ CONTAINER = {"type": "DOCKER", "docker": {"image": dockerd.IMAGE}}
 def agent(tmp_path_factory):
     directory = tmp_path_factory.mktemp("podman")
     socket = directory / "socket"
-    SCRATCH.mkdir(exist_ok=True)
-    # crun refuses hybrid cgroups.
-    podman = [
-        "env",
-        "NETAVARK_FW=iptables",
-        "podman",
-        "--runtime=runc",
-        f"--root={directory}/root",
-        "--cgroup-manager=cgroupfs",
-        "--events-backend=file",
-    ]
-    with own_network(), subprocess.Popen([*podman, "system", "service", "--time=0", f"unix://{socket}"]) as service:
-        try:
-            eventually(socket.exists, 30, "Podman listens")
-            dockerd.make_image(socket=socket)
-            with linux_agent(containerizers="docker,mesos", docker="podman", docker_socket=socket, agent_subsystems="container_exec") as made:
-                yield made
-        finally:
-            subprocess.run([*podman, "rm", "--all", "--force", "--time=0"], check=False)
-            service.terminate()
+    flags = {"containerizers": "docker,mesos", "docker": "podman", "docker_socket": socket}
+    with podman.service(directory, socket), linux_agent(**flags, agent_subsystems="container_exec") as made:
+        yield made
 
 
 def test_a_task_has_its_variables_sandbox_and_exit_status(agent):

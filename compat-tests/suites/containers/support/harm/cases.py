@@ -10,6 +10,43 @@ EXECUTORS = ["command", "docker", "custom_docker", *["group"] * 2, *["custom"] *
 HABITS = ["none", "save", "journal", "leak"]
 #: When the agent is restarted or switched. The first three are states of the first task.
 MOMENTS = ["running", "stopping", "ended", "relaunched"]
+#: The executor of the second task, if that is what changes.
+NEXT_EXECUTOR = {
+    "command": "group",
+    "group": "command",
+    "docker": "command",
+    "custom": "command",
+    "custom_docker": "docker",
+}
+
+
+@dataclasses.dataclass(frozen=True)
+class Launch:
+    """How one task asks for the volume. The first four fields are as in `Case`."""
+
+    executor: str
+    habit: str
+    holder: str
+    path: str
+    #: Whether the task has a root file system of its own.
+    in_image: bool
+    #: Whether that image has a file at the volume's absolute path.
+    has_new_image: bool = False
+    user: str = "root"
+    #: Whether its executor's sandbox has a file in a directory at the volume's path.
+    has_file_at_path: bool = False
+
+    @property
+    def is_custom(self) -> bool:
+        return self.executor.startswith("custom")
+
+    @property
+    def in_docker(self) -> bool:
+        return self.executor.endswith("docker")
+
+    @property
+    def has_parent_volume(self) -> bool:
+        return (self.executor, self.holder) == ("group", "executor")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -40,20 +77,55 @@ class Case:
     agent: str = "stays"
     #: One of MOMENTS, unless the agent stays.
     moment: str = "never"
+    #: What is different for the second task: nothing, image, user, executor, file (in the
+    #: sandbox), or a new value of `path`.
+    change: str = "nothing"
 
-    @property
-    def is_custom(self) -> bool:
-        return self.executor.startswith("custom")
+    def launch(self, task: str) -> Launch:
+        """That of the task first, second or sidecar."""
+        wants_image = self.path == "absolute" and not self.executor.startswith("custom")
+        in_image = self.executor.endswith("docker") or (wants_image and self.isolators == "linux")
+        first = Launch(self.executor, self.habit, self.holder, self.path, in_image)
 
-    @property
-    def in_docker(self) -> bool:
-        return self.executor.endswith("docker")
+        match self.change if task == "second" else "nothing":
+            case "nothing":
+                return first
+            case "image":
+                return dataclasses.replace(first, has_new_image=True)
+            case "user":
+                return dataclasses.replace(first, user="nobody")
+            case "file":
+                return dataclasses.replace(first, has_file_at_path=True)
+            case "executor":
+                executor = NEXT_EXECUTOR[self.executor]
+                in_image &= executor == "docker" or self.isolators == "linux"
+                return Launch(executor, "none", "task", self.path, in_image)
+            case path:
+                return dataclasses.replace(first, path=path)
 
-    @property
-    def in_image(self) -> bool:
-        """Whether the tasks have a root file system of their own."""
-        wants_image = self.path == "absolute" and not self.is_custom
-        return self.in_docker or (wants_image and self.isolators == "linux")
+
+def possible_changes(case: Case) -> list[str]:
+    """The rare ones are listed several times, so that they are drawn about as often as others."""
+    if case.successor == "none" or case.recreated != "no":
+        return []
+
+    first = case.launch("first")
+    is_settled = first.is_custom and (case.holder, case.successor) == ("executor", "same")
+    changes = [] if is_settled else [*{"plain", "nested", "absolute"} - {case.path}]
+
+    # Both builds refuse a PARENT volume whose mount point is missing on the host.
+    if first.has_parent_volume and case.isolators == "linux" and not first.in_image:
+        changes.remove("absolute")
+
+    keeps_container = first.is_custom and case.successor == "same"
+    changes += ["executor"] * (case.successor == "other")
+    changes += ["image"] * 6 * (first.in_image and case.path == "absolute" and not keeps_container)
+    changes += ["user"] * 3 * (case.executor in ("command", "group"))
+
+    # The sandbox must be without the volume between the two tasks.
+    shape = (case.executor, case.habit, case.holder, case.successor)
+    changes += ["file"] * 6 * (shape == ("custom", "none", "task", "same") and case.path != "absolute")
+    return sorted(changes)
 
 
 def draw(seed: int) -> Case:
@@ -77,7 +149,7 @@ def draw(seed: int) -> Case:
     agent = chance.choice(["stays", "stays", "restart", "restart", "to_apache", "from_apache"])
     moment = chance.choice(MOMENTS[:-1] if successor == "none" else MOMENTS)
 
-    return Case(
+    case = Case(
         name=f"seed{seed}",
         executor=executor,
         habit=chance.choice(HABITS) if is_custom else "none",
@@ -92,6 +164,11 @@ def draw(seed: int) -> Case:
         moment="never" if agent == "stays" else moment,
     )
 
+    changes = possible_changes(case)
+    if changes and chance.random() < 0.7:
+        return dataclasses.replace(case, change=chance.choice(changes))
+    return case
+
 
 REUSED_DISK = Case(
     "reused_disk",
@@ -102,7 +179,9 @@ REUSED_DISK = Case(
     agent="restart",
     moment="relaunched",
 )
-#: Release 0.7.0 did harm in each of these.
+NEW_IMAGE = Case("new_image", "docker", path="absolute", successor="other", change="image")
+SANDBOX_FILE = Case("sandbox_file", "custom", sidecar=True, successor="same", change="file")
+#: Release 0.7.0 or 0.8.0 did harm in each of these.
 FORMER_FAULTS = [
     Case("slow_save", "custom", habit="save"),
     Case("open_journal", "custom", habit="journal", successor="same"),
@@ -113,6 +192,13 @@ FORMER_FAULTS = [
     Case("parent_volume", "group", holder="executor"),
     Case("nested_path", "command", path="nested"),
     Case("executor_in_docker", "custom_docker", holder="executor"),
+    NEW_IMAGE,
+    dataclasses.replace(NEW_IMAGE, name="new_mesos_image", executor="command", isolators="linux"),
+    dataclasses.replace(NEW_IMAGE, name="new_pod_image", executor="group", isolators="linux"),
+    Case("new_user", "group", holder="executor", sidecar=True, successor="same", change="user"),
+    SANDBOX_FILE,
+    dataclasses.replace(SANDBOX_FILE, name="sandbox_file_deep", path="nested"),
+    Case("path_without_image", "command", successor="other", change="absolute"),
 ]
 #: The protection that must survive the fixes of those faults, and each limit of the manual.
 OTHERS = [
@@ -120,4 +206,7 @@ OTHERS = [
     Case("leak_linux", "custom", habit="leak", successor="other", isolators="linux"),
     Case("absolute_path_on_host", "command", path="absolute"),
     Case("task_of_executor_in_docker", "custom_docker"),
+    Case("command_to_group", "command", successor="other", change="executor"),
+    Case("deeper_path", "custom", successor="same", change="nested"),
+    Case("plainer_path", "command", path="nested", successor="other", change="plain"),
 ]

@@ -1,27 +1,39 @@
-"""The harm that each build is known to do. Any other harm fails a case.
+"""The harm that each build may do. Any other harm fails a case.
 
-Target upstream tests what this file says of Apache Mesos 1.11.0. The limits of Mesos in Rust are
-those of docs/guides/volumes.md.
+Target upstream tests what this file says of Apache Mesos 1.11.0. For Mesos in Rust it has the rules
+of docs/guides/volumes.md: a volume with files is mounted or its task is refused, and only an empty
+one may stay out, with a warning.
 """
 
-from .cases import Case
+from .cases import Case, Launch
 from .scenario import Harm
 
 APACHE = "upstream"
-REFUSED_BY_APACHE = ("group", "task", "absolute", "linux")
 
 
-def apache_mounts(case: Case) -> bool:
-    if case.executor == "group":
+def apache_mounts(case: Case, launch: Launch) -> bool:
+    if launch.executor == "group":
         # The PARENT volume can have any path, because its isolator is another one.
-        return case.isolators == "linux" and (case.holder == "executor" or case.path == "plain")
-    return case.path == "plain" and case.executor != "custom_docker"
+        return case.isolators == "linux" and (launch.holder == "executor" or launch.path == "plain")
+    return launch.path == "plain" and launch.executor != "custom_docker"
 
 
-def we_mount(case: Case) -> bool:
-    if (case.executor, case.holder) == ("custom_docker", "task"):
+def apache_refuses(case: Case, launch: Launch) -> bool:
+    if launch.has_file_at_path:
+        return (launch.path, case.isolators) == ("plain", "default")
+    shape = (launch.executor, launch.holder, launch.path, case.isolators)
+    return shape == ("group", "task", "absolute", "linux")
+
+
+def we_mount(case: Case, launch: Launch) -> bool:
+    """What the image has at the path plays no part."""
+    if launch.has_file_at_path:
+        return (launch.path, case.isolators) == ("plain", "linux")
+    if (launch.executor, launch.holder) == ("custom_docker", "task"):
         return False
-    return case.path != "absolute" or case.in_image
+    if launch.has_parent_volume and (launch.user, case.isolators) == ("nobody", "default"):
+        return False
+    return launch.path != "absolute" or launch.in_image
 
 
 def lingerer(case: Case) -> str | None:
@@ -35,21 +47,48 @@ def writers(case: Case) -> dict[str, str]:
     return found | ({} if case.successor == "none" else {"second": "second"})
 
 
-def launchers(case: Case, task: str, before: str, after: str) -> set[str]:
-    """The builds that launch a task and its container."""
-    if task == "first" or case.moment in ("never", "relaunched"):
-        return {before}
-    return {before, after} if case.successor == "same" else {after}
+def launcher(case: Case, task: str, before: str, after: str) -> str:
+    return before if task == "first" or case.moment in ("never", "relaunched") else after
 
 
-def unmounted(case: Case, before: str, after: str) -> set[Harm]:
-    """Rows that miss the volume because it is not mounted. Only Mesos in Rust always warns."""
+def has_files(case: Case, task: str, before: str) -> bool:
+    """Whether the volume has any when the task is launched."""
+    mounts = apache_mounts if before == APACHE else we_mount
+    return task == "second" and case.recreated == "no" and mounts(case, case.launch("first"))
+
+
+def by_apache(case: Case, task: str, writer: str) -> set[Harm]:
+    launch = case.launch(task)
+    if apache_refuses(case, launch):
+        # A failed update destroys the executor's container.
+        return {Harm("failed", one) for one in [task, *["sidecar"] * launch.has_file_at_path]}
+    if apache_mounts(case, launch):
+        return set()
+    return {Harm(kind, writer) for kind in ("missing", "silent", "blind")}
+
+
+def by_us(case: Case, task: str, writer: str, before: str) -> set[Harm]:
+    launch = case.launch(task)
+    if has_files(case, task, before):
+        return set() if we_mount(case, launch) else {Harm("refused", task)}
+
+    if not we_mount(case, launch):
+        return {Harm("refused", task) if apache_refuses(case, launch) else Harm("missing", writer)}
+
+    # An executor that Apache Mesos started without the volume keeps its own files at that path.
+    is_inherited = (task, case.successor, before) == ("second", "same", APACHE)
+    if is_inherited and not apache_mounts(case, case.launch("first")):
+        return {Harm("missing", writer), Harm("silent", writer)}
+    return set()
+
+
+def by_launches(case: Case, before: str, after: str) -> set[Harm]:
     harm = set()
     for writer, task in writers(case).items():
-        if APACHE in launchers(case, task, before, after) and not apache_mounts(case):
-            harm |= {Harm("missing", writer), Harm("silent", writer)}
-        elif not we_mount(case):
-            harm.add(Harm("missing", writer))
+        if launcher(case, task, before, after) == APACHE:
+            harm |= by_apache(case, task, writer)
+        else:
+            harm |= by_us(case, task, writer, before)
     return harm
 
 
@@ -68,7 +107,7 @@ def by_lingerer(case: Case, after: str) -> set[Harm]:
     writer = lingerer(case)
     assert writer
     harm = {Harm("overlap", writer)}
-    if case.isolators != "linux" or case.in_docker:
+    if case.isolators != "linux" or case.launch("first").in_docker:
         return harm
 
     harm |= {Harm("ended", writer), Harm("failed", "sidecar")}
@@ -78,15 +117,6 @@ def by_lingerer(case: Case, after: str) -> set[Harm]:
         savers = ["first", "second"] if after == APACHE else ["first"]
         harm |= {Harm(kind, saver) for kind in ("ended", "missing", "silent") for saver in savers}
     return harm
-
-
-def refused(case: Case, before: str, after: str) -> set[Harm]:
-    """Apache's agent refuses a task in a group whose own volume has an absolute path."""
-    if (case.executor, case.holder, case.path, case.isolators) != REFUSED_BY_APACHE:
-        return set()
-
-    tasks = writers(case).values()
-    return {Harm("failed", one) for one in tasks if APACHE in launchers(case, one, before, after)}
 
 
 def lost_in_docker(case: Case, after: str) -> set[Harm]:
@@ -99,8 +129,7 @@ def lost_in_docker(case: Case, after: str) -> set[Harm]:
 
 
 def possible(case: Case, before: str, after: str) -> set[Harm]:
-    harm = unmounted(case, before, after) | refused(case, before, after)
-    harm |= lost_in_docker(case, after)
+    harm = by_launches(case, before, after) | lost_in_docker(case, after)
     if apache_sees_lingerer(case, before, after):
         harm |= by_lingerer(case, after)
     return harm
@@ -108,12 +137,19 @@ def possible(case: Case, before: str, after: str) -> set[Harm]:
 
 def certain_on_apache(case: Case) -> set[Harm]:
     """The part of the possible harm that does not depend on timing."""
-    if refused(case, APACHE, APACHE):
+    first, second = case.launch("first"), case.launch("second")
+    if apache_refuses(case, first):
         return {Harm("failed", "first")}
-    if not apache_mounts(case):
+    if not apache_mounts(case, first):
         return {Harm("missing", "first")}
 
     writer = lingerer(case)
+    if case.change != "nothing" and not writer:
+        if apache_refuses(case, second):
+            return {Harm("failed", "second")}
+        if not apache_mounts(case, second):
+            return {Harm("blind", "second")}
+
     if writer and (case.holder, case.isolators) == ("task", "default"):
         if (case.successor, case.recreated) == ("other", "no"):
             return {Harm("overlap", writer)}

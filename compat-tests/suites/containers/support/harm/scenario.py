@@ -1,6 +1,7 @@
 """Plays one case, and notes the harm that it does. It judges nothing: `expected` does."""
 
 import dataclasses
+import re
 import time
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -19,15 +20,19 @@ AGENTS_TURN = 4.0
 #: The launch phases in which a task waits for a volume, or for its deletion.
 WAITING_PHASES = ("held_resources", "storing_resources")
 WARNING = "is not mounted"
+#: With the volume, the path, the cause and the remedy.
+REFUSAL = re.compile(r"Persistent volume '.+' .*cannot be mounted at '.+': \w.+\. [A-Z]\w+ ")
 
 
 class Harm(NamedTuple):
     #: missing  an acknowledged row is not in the volume
     #: silent   the same, and the writer's stderr has no warning
+    #: blind    it runs, but does not find the rows that the volume had at its launch
     #: overlap  it writes to the volume while the second task does so from another container
     #: stale    one of its rows has survived a DESTROY
     #: ended    its process was ended, or cannot write, although nobody asked for that
     #: failed   its task ended before it was killed, or never started
+    #: refused  the same, and its status says what keeps the volume out
     kind: str
     #: A writer's role, or sidecar.
     victim: str
@@ -44,6 +49,10 @@ class Outcome:
 
 class Abandoned(Exception):
     """A task has failed, so the rest of the case cannot be played."""
+
+
+class Refused(Abandoned):
+    """The executor's other tasks and processes must go on all the same."""
 
 
 class Scenario:
@@ -81,8 +90,7 @@ class Scenario:
 
         if case.successor == "none":
             time.sleep(AGENTS_TURN if self.lingering else 0)
-        else:
-            second = self.relaunch(executor)
+        elif second := self.try_relaunch(executor):
             self.use(second)
             yield "relaunched"
             self.reopen(second, "relaunched")
@@ -100,7 +108,8 @@ class Scenario:
 
     def executor_id(self, role: str) -> str:
         """The ID for the new executor of a task."""
-        has_own_id = self.case.is_custom or self.case.executor == "group"
+        launch = self.case.launch(role)
+        has_own_id = launch.is_custom or launch.executor == "group"
         return self.workload.task_id(role) + "-executor" * has_own_id
 
     def find_writer(self, role: str, executor: str) -> Writer | None:
@@ -130,6 +139,9 @@ class Scenario:
 
     def check_task(self, role: str) -> None:
         if status := self.framework.end_of(self.workload.task_id(role)):
+            if status["state"] == "TASK_FAILED" and REFUSAL.search(status.get("message", "")):
+                self.note("refused", role, status)
+                raise Refused
             self.note("failed", role, status)
             raise Abandoned
 
@@ -190,7 +202,7 @@ class Scenario:
         writer.await_any("stopping")
 
     def complete_kill(self, writer: Writer) -> None:
-        if self.case.habit == "save":
+        if self.case.launch(writer.role).habit == "save":
             self.lingering.append(writer)
         else:
             self.order(writer, "save")
@@ -216,6 +228,25 @@ class Scenario:
             writer.exit()
         self.lingering.clear()
 
+    def try_relaunch(self, old_executor: str) -> Writer | None:
+        """Each row that the volume has at the launch must be there for the task to read."""
+        stored = set(self.rows() if self.case.recreated == "no" else [])
+        try:
+            second = self.relaunch(old_executor)
+        except Refused:
+            return None
+
+        if unseen := stored - second.found_rows():
+            self.note("blind", "second", sorted(unseen))
+        return second
+
+    def leave_file(self, executor: str) -> None:
+        """As an executor does that prepares a directory for its next task."""
+        path = self.workload.path(self.case.launch("second"))
+        directory = self.site.latest_run(".", executor) / path
+        directory.mkdir(parents=True, exist_ok=True)
+        (directory / "left").touch()
+
     def relaunch(self, old_executor: str) -> Writer:
         case, workload = self.case, self.workload
         executor = old_executor if case.successor == "same" else self.executor_id("second")
@@ -223,6 +254,9 @@ class Scenario:
             self.end_executor(old_executor)
         elif self.lingering and case.successor == "same":
             time.sleep(AGENTS_TURN)
+
+        if case.change == "file":
+            self.leave_file(executor)
 
         # An executor that keeps running has its volume already.
         has_volume = (case.holder, case.successor) == ("executor", "same")
@@ -243,7 +277,7 @@ class Scenario:
         self.lingering.clear()
         self.end_sidecar()
 
-        if self.case.is_custom:
+        if self.case.launch("first").is_custom:
             ids = {"executor_id": {"value": executor}, "agent_id": {"value": self.site.agent_id}}
             self.framework.scheduler.call("SHUTDOWN", shutdown=ids)
 

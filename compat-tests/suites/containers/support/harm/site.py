@@ -10,7 +10,7 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any
 
-from harness import cgroups, dockerd, messages, plain_image
+from harness import cgroups, dockerd, messages
 from harness.batch import Json
 from harness.cluster import scratch
 from harness.own_cluster import OwnCluster
@@ -18,6 +18,7 @@ from harness.takeover import BUILDS
 from harness.tasks import command_task
 from harness.waiting import eventually
 
+from . import images
 from .cases import Case
 from .framework import Framework
 from .writer import PATIENCE
@@ -85,7 +86,9 @@ class Site(OwnCluster):
             "fetcher_cache_dir": self.directory / "cache",
         }
         if cases[0].isolators == "linux":
-            self.flags |= plain_image.flags(self.directory)
+            self.flags |= images.mesos_flags(self.directory)
+        if images.WITH_PODMAN:
+            self.flags["docker"] = "podman"
 
         agent_class = functools.partial(BUILDS[build], directory=self.directory)
         super().__init__(

@@ -6,11 +6,12 @@ import pathlib
 import shlex
 import sys
 
-from harness import docker_tasks, messages, plain_image
+from harness import docker_tasks, messages
 from harness.batch import Json
 from harness.cluster import REPOSITORY
 
-from .cases import Case
+from . import images
+from .cases import Case, Launch
 from .site import RESERVED, VOLUME_MB, Site, source_of
 from .writer import SCRIPT
 
@@ -25,19 +26,20 @@ class Workload:
         self.case, self.site = case, site
         self.volume_id = f"{case.name}-volume"
 
+    def path(self, launch: Launch) -> str:
         # Without an image, the tasks write to this path on the host if nothing is mounted there.
-        absolute = "/var/lib/db" if case.in_image else f"{site.directory}/host/{case.name}"
-        self.path = {"plain": "data", "nested": "db/data", "absolute": absolute}[case.path]
-        self.has_parent_volume = (case.executor, case.holder) == ("group", "executor")
+        on_host = f"{self.site.directory}/host/{self.case.name}"
+        absolute = images.PATH if launch.in_image else on_host
+        return {"plain": "data", "nested": "db/data", "absolute": absolute}[launch.path]
 
     def disk(self) -> Json:
         """Without the volume."""
         disk = messages.scalar("disk", VOLUME_MB, allocation_info={"role": "dev"}, **RESERVED)
         return disk | {"disk": source_of(self.case, self.site.directory)}
 
-    def volume(self) -> Json:
-        volume = self.disk()
-        path = "shared" if self.has_parent_volume else self.path
+    def volume(self, role: str = "first") -> Json:
+        volume, launch = self.disk(), self.case.launch(role)
+        path = "shared" if launch.has_parent_volume else self.path(launch)
         volume["disk"]["persistence"] = {"id": self.volume_id}
         volume["disk"]["volume"] = {"mode": "RW", "container_path": path}
         return volume
@@ -67,19 +69,21 @@ class Workload:
             "agent_id": {"value": self.site.agent_id},
             "resources": messages.resources(0.1, 128, role="dev"),
         }
-        if role != "sidecar" and self.case.holder == "task":
-            task["resources"].append(self.volume())
+        launch = self.case.launch(role)
+        if role != "sidecar" and launch.holder == "task":
+            task["resources"].append(self.volume(role))
 
-        if self.case.is_custom:
-            task["executor"] = self.executor(executor_id)
+        if launch.is_custom:
+            task["executor"] = self.executor(role, executor_id)
             task["data"] = base64.b64encode(json.dumps(self.wishes(role)).encode()).decode()
         else:
-            task |= {"command": {"value": self.command(role)}, "kill_policy": KILL_POLICY}
-            if role != "sidecar" and (container := self.task_container()):
+            task["command"] = {"value": self.command(role), "user": launch.user}
+            task["kill_policy"] = KILL_POLICY
+            if role != "sidecar" and (container := self.task_container(launch)):
                 task["container"] = container
 
-        if self.case.executor == "group":
-            group = {"executor": self.executor(executor_id), "task_group": {"tasks": [task]}}
+        if launch.executor == "group":
+            group = {"executor": self.executor(role, executor_id), "task_group": {"tasks": [task]}}
             return {"type": "LAUNCH_GROUP", "launch_group": group}
         return {"type": "LAUNCH", "launch": {"task_infos": [task]}}
 
@@ -87,7 +91,7 @@ class Workload:
         if role == "sidecar":
             return "exec sleep 100000"
 
-        path = shlex.quote(self.path)
+        path = shlex.quote(self.path(self.case.launch(role)))
         child = f"serve leak {path} &\n" if (role, self.case.habit) == ("first", "leak") else ""
         return f"{SCRIPT}{child}serve {role} {path}"
 
@@ -95,31 +99,33 @@ class Workload:
         """For programs/volume_executor.py."""
         wishes: Json = {"command": self.command(role), "reports_at_once": self.case.habit == "save"}
         if (role, self.case.habit) == ("first", "journal"):
-            wishes["journal"] = self.path
+            wishes["journal"] = self.path(self.case.launch(role))
         return wishes
 
-    def task_container(self) -> Json | None:
-        if self.case.in_docker:
-            return docker_tasks.container()
+    def task_container(self, launch: Launch) -> Json | None:
+        if launch.in_docker:
+            return docker_tasks.container(image=images.docker_image(launch.has_new_image))
 
-        container = dict(plain_image.IN_IMAGE) if self.case.in_image else {}
-        if self.has_parent_volume:
+        container = images.mesos_container(launch.has_new_image) if launch.in_image else {}
+        if launch.has_parent_volume:
             source = {"type": "SANDBOX_PATH", "sandbox_path": {"type": "PARENT", "path": "shared"}}
-            volume = {"mode": "RW", "container_path": self.path, "source": source}
+            volume = {"mode": "RW", "container_path": self.path(launch), "source": source}
             container |= {"type": "MESOS", "volumes": [volume]}
         return container
 
-    def executor(self, executor_id: str) -> Json:
+    def executor(self, role: str, executor_id: str) -> Json:
         executor: Json = {
             "executor_id": {"value": executor_id},
             "framework_id": {"value": self.site.framework.scheduler.framework_id},
             "resources": messages.resources(0.1, 128, 32, role="dev"),
         }
-        if self.case.holder == "executor":
-            executor["resources"].append(self.volume())
+        launch = self.case.launch(role)
+        if launch.holder == "executor":
+            executor["resources"].append(self.volume(role))
 
-        if self.case.executor == "group":
+        if launch.executor == "group":
             return executor | {"type": "DEFAULT"}
-        if self.case.in_docker:
-            executor["container"] = docker_tasks.container(docker_tasks.HOST_FILES)
+        if launch.in_docker:
+            image = images.docker_image(launch.has_new_image)
+            executor["container"] = docker_tasks.container(docker_tasks.HOST_FILES, image=image)
         return executor | {"command": {"value": f"exec {shlex.join(EXECUTOR)}"}}

@@ -14,14 +14,16 @@ from harness.waiting import eventually
 PATIENCE = 180
 
 #: `serve NAME DIRECTORY`. After SIGTERM it goes on, so that the test decides how long a save takes.
+#: A successor can have another user, so everybody may write to the files.
 SCRIPT = """
 cd "$MESOS_SANDBOX"
+umask 0
 open_rows() { /bin/busybox mkdir -p "$1" && exec 3>>"$1/rows"; }
 serve() {
   /bin/busybox mkfifo "$1.orders"
   exec 4<>"$1.orders" 5>>"$1.replies"
   trap 'echo stopping >&5' TERM
-  open_rows "$2" && echo ready >&5 || exit 1
+  open_rows "$2" && /bin/busybox cat "$2/rows" >"$1.found" && echo ready >&5 || exit 1
   while :; do
     read -r order row <&4 || continue
     case $order in
@@ -47,6 +49,10 @@ class Writer:
 
     def has_said(self, line: str) -> bool:
         return line in (self.sandbox / f"{self.role}.replies").read_text().splitlines()
+
+    def found_rows(self) -> set[str]:
+        """Those that it has read at its start."""
+        return set((self.sandbox / f"{self.role}.found").read_text().split())
 
     def send(self, text: str) -> bool:
         """Whether the process is there to read it."""
