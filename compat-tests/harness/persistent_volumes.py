@@ -8,6 +8,7 @@ from typing import Any
 from . import http, messages
 from .batch import Json
 from .linux_agent import LinuxAgent, linux_agent
+from .waiting import eventually
 
 RESOURCES = "cpus:8;mem:8192;disk:1000;disk(dev):100"
 
@@ -36,4 +37,5 @@ def agent_with_volumes(names: str = "ab", **flags: Any) -> Iterator[LinuxAgent]:
     with linux_agent(executor_reregistration_timeout="15secs", **flags) as node:
         create = {"volumes": [volume(name) for name in names]}
         node.batch.accept(lambda _: [{"type": "CREATE", "create": create}])
+        eventually(lambda: all(directory_of(node, one).exists() for one in names), 30, "created")
         yield node

@@ -1,12 +1,12 @@
-"""A persistent volume is mounted where its task asked, or the task's stderr and doctor say why."""
+"""A persistent volume is mounted where its task asked. If an empty one is not, the task's stderr
+and doctor say why."""
 
-import base64
 import functools
 import tarfile
 
 import pytest
 
-from harness import cgroups, deadline, http, messages, plain_image, task_groups
+from harness import cgroups, deadline, http, plain_image, task_groups
 from harness.cli import Mesos
 from harness.guarded import sandbox_path, with_volumes
 from harness.long import long
@@ -20,61 +20,25 @@ from harness.persistent_volumes import (
 from harness.plain_image import IN_IMAGE
 from harness.preflight import preflight
 from harness.takeover import ROOT, node  # noqa: F401
-from harness.tasks import command_task, custom_task
 from harness.waiting import eventually
+from suites.containers.support.volume_tasks import (
+    DEFAULTS,
+    ISOLATORS,
+    SANDBOXES,
+    SLEEP,
+    member,
+    rows,
+    run_in_custom_executor,
+    start_group,
+    text,
+    writes,
+)
 
 REASON = cgroups.why_not()
 pytestmark = [
     pytest.mark.ours_only("1.11.0 mounts only plain names, and none in a group by default"),
     pytest.mark.skipif(bool(REASON), reason=str(REASON)),
 ]
-DEFAULTS = {"isolation": "posix/cpu,posix/mem"}
-ISOLATORS = [
-    pytest.param(DEFAULTS, id="defaults"),
-    pytest.param({"isolation": "filesystem/linux"}, id="linux"),
-]
-SLEEP = "exec sleep 1000"
-SANDBOXES = "slaves/*/frameworks/*/executors"
-
-
-def writes(name, path):
-    return f"mkdir -p {path} && echo {name} >>{path}/rows && echo written && {SLEEP}"
-
-
-def member(name, command, disks=(), user="root", **more):
-    def make(offer):
-        task = command_task(name, offer, {"value": command, "user": user}, **more)
-        return task | {"resources": [*task["resources"], *disks]}
-
-    return make
-
-
-def start_group(site, name, *members, disks=()):
-    """Returns when each member has printed `written`."""
-
-    def operations(offer):
-        resources = [*messages.resources(0.1, 32, 32, role="dev"), *disks]
-        executor = {"type": "DEFAULT", "executor_id": {"value": name}, "resources": resources}
-        executor["framework_id"] = offer["framework_id"]
-        group = {"executor": executor, "task_group": {"tasks": [one(offer) for one in members]}}
-        return [{"type": "LAUNCH_GROUP", "launch_group": group}]
-
-    def have_written():
-        site.batch.pump()
-        return text(site, name, "containers/*/stdout").count("written") == len(members)
-
-    site.batch.accept(operations)
-    eventually(have_written, 60, f"the tasks of {name} have written")
-
-
-def text(site, executor, file="stderr"):
-    files = site.agent.work_dir.glob(f"{SANDBOXES}/{executor}/runs/latest/{file}")
-    return "".join(path.read_text() for path in files)
-
-
-def rows(site, name="a"):
-    file = directory_of(site, name) / "rows"
-    return file.read_text().split() if file.exists() else []
 
 
 @pytest.mark.parametrize("flags", ISOLATORS)
@@ -94,33 +58,6 @@ def test_a_path_with_a_slash_leads_to_the_volume_also_for_an_archive(tmp_path, f
         site.run(command, resources=(volume(path="db/data"),), **more)
         assert rows(site) == ["data/", "./data", "db/data"]
         assert (directory_of(site) / "seed").exists()
-
-
-def launch_in_custom_executor(site, name, command, disks=()):
-    def operations(offer):
-        task = custom_task(name, offer, offer["framework_id"]["value"], "careless_executor.py")
-        task["data"] = base64.b64encode(f"{command}; echo ran {name}".encode()).decode()
-        task["resources"] += disks
-        return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
-
-    site.batch.accept(operations)
-
-
-def run_in_custom_executor(site, name, command, disks=()):
-    launch_in_custom_executor(site, name, command, disks)
-    site.reaches(name, "TASK_RUNNING")
-    eventually(lambda: f"ran {name}" in text(site, "custom", "stdout"), 30, f"{name} has run")
-
-
-def test_a_task_does_not_write_through_the_link_to_another_tasks_volume():
-    """As in Apache Mesos, the second link fails, which ends the executor."""
-    with agent_with_volumes(**DEFAULTS) as site:
-        run_in_custom_executor(site, "first", "echo first >data/rows", [volume("a")])
-        launch_in_custom_executor(site, "second", "echo second >data/rows", [volume("b")])
-
-        (ended,) = site.batch.wait(["second"])
-        assert ended["reason"] == "REASON_CONTAINER_UPDATE_FAILED"
-        assert (rows(site, "a"), rows(site, "b")) == (["first"], [])
 
 
 def test_a_task_that_moves_the_directory_above_its_volume_ends_no_other_task():
@@ -158,11 +95,9 @@ def test_a_custom_executor_keeps_a_deep_volume_across_a_restart_and_then_loses_i
     [*ISOLATORS, pytest.param({"isolation": "volume/sandbox_path"}, id="links", marks=long)],
 )
 def test_tasks_in_a_group_get_their_own_volumes_and_their_executors(flags):
-    paths = {"a": "data", "b": "data", "c": "db/data", "d": "/tmp/no/image"}
-    members = [
-        member(name, writes(name, path.lstrip("/")), [volume(name, path)])
-        for name, path in paths.items()
-    ]
+    paths = {"a": "data", "b": "data", "c": "db/data", "d": "stdout/x"}
+    members = [member(name, writes(name, paths[name]), [volume(name, paths[name])]) for name in "abc"]
+    members.append(member("d", writes("d", "elsewhere"), [volume("d", paths["d"])]))
     of_executor = with_volumes(sandbox_path("PARENT", "shared", "seen"))
     members.append(member("e", writes("e", "seen"), container=of_executor))
 
@@ -170,14 +105,14 @@ def test_tasks_in_a_group_get_their_own_volumes_and_their_executors(flags):
         start_group(site, "pod", *members, disks=[volume("e", "shared")])
         assert [rows(site, name) for name in "abcde"] == [["a"], ["b"], ["c"], [], ["e"]]
 
-        warning = "'d' is not mounted at '/tmp/no/image', so data written there is not kept"
+        warning = "'d' is not mounted at 'stdout/x', so data written there is not kept"
         assert text(site, "pod", "containers/*/stderr").count("not mounted") == 1
         assert warning in text(site, "pod", "containers/*/stderr")
         (line,) = eventually(lambda: unmounted(site.agent.master), 60, "doctor warns")
         assert warning in line
 
 
-def test_the_default_isolators_refuse_no_volume_of_a_task_in_a_group():
+def test_the_default_isolators_refuse_no_empty_volume_of_a_task_in_a_group():
     host = {"mode": "RO", "container_path": "host", "host_path": "/etc"}
     absolute = sandbox_path("PARENT", "exchange", "/exchange")
     of_root = with_volumes(sandbox_path("PARENT", "shared", "seen"))
@@ -199,20 +134,28 @@ def test_the_default_isolators_refuse_no_volume_of_a_task_in_a_group():
 
 
 @pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))
-def test_an_absolute_path_is_mounted_in_an_image_unless_it_would_hide_files(tmp_path):
+def test_an_absolute_path_is_mounted_over_the_files_of_an_image(tmp_path):
     path = "/var/lib/db"
-    with agent_with_volumes(**plain_image.flags(tmp_path, "disk/du")) as site:
-        site.run(f"echo alone >>{path}/rows", IN_IMAGE, resources=(volume(path=path),))
-        reads = f"cat {path}/rows; ! echo more >>{path}/rows"
-        assert site.run(reads, IN_IMAGE, resources=(volume("a", path, "RO"),)) == "alone\n"
+    flags = plain_image.flags(tmp_path, "disk/du")
+    plain_image.write(tmp_path, "plain", f"{path[1:]}/.keep")
+    with agent_with_volumes(**flags) as site:
+        first = site.launch(f"ls -A {path}; echo alone >>{path}/rows", IN_IMAGE, (volume(path=path),))
+        site.reaches(first, "TASK_FINISHED")
+        assert site.output(first) == ""
+        assert f"'a' is empty. It is mounted at '{path}', and hides" in text(site, first)
 
-        hiding = site.launch("ls /bin/sh", IN_IMAGE, resources=(volume("b", "/bin"),))
-        site.reaches(hiding, "TASK_FINISHED")
-        assert "would hide the files that are there" in text(site, hiding)
+        reads = f"cat {path}/rows; ! echo more >>{path}/rows"
+        second = site.launch(reads, IN_IMAGE, (volume("a", path, "RO"),))
+        site.reaches(second, "TASK_FINISHED")
+        assert site.output(second) == "alone\n" and "Mesos:" not in text(site, second)
 
         command = f"echo grouped >>{path}/rows && echo written && {SLEEP}"
-        start_group(site, "pod", member("t", command, [volume(path=path)], container=IN_IMAGE))
-        assert rows(site) == ["alone", "grouped"]
+        grouped = [member(one, command, [volume(one, path)], container=IN_IMAGE) for one in "ab"]
+        start_group(site, "pod", *grouped)
+        assert (rows(site, "a"), rows(site, "b")) == (["alone", "grouped"], ["grouped"])
+        notes = text(site, "pod", "containers/*/stderr")
+        assert notes.count("Mesos:") == 1 and "'b' is empty" in notes
+        site.batch.wait("ab", ["TASK_RUNNING"])
 
         site.batch.scheduler.call("TEARDOWN")
         site.until_idle()

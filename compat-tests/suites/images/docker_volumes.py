@@ -22,21 +22,56 @@ def stderr(site, executor):
     return "".join(path.read_text() for path in site.agent.work_dir.glob(pattern))
 
 
-def test_a_task_gets_its_volumes_where_they_hide_nothing():
-    # The image has nothing at /var, an empty /tmp, and files in /bin.
-    mounted = {"a": "/var/lib/db", "b": "/tmp", "c": "db/data"}
-    skipped = {"d": "/bin", "e": "/run/memory", "f": "/bin/sh/below"}
+def image_with(name, *changes):
+    """It has a file in /srv."""
+    dockerd.docker("run", "--name=maker", dockerd.IMAGE, "sh", "-c", "mkdir /srv && : >/srv/file")
+    dockerd.docker("commit", *(f"--change={one}" for one in changes), "maker", name)
+    dockerd.docker("rm", "maker")
+    return name
+
+
+def test_a_task_gets_its_volumes_whatever_the_image_has_there():
+    # The image has nothing at /var, and an empty /tmp.
+    mounted = {"a": "/var/lib/db", "b": "/tmp", "c": "db/data", "d": "/srv"}
+    skipped = {"e": "/run/memory", "f": "/with:colon"}
     disks = tuple(volume(name, path) for name, path in (mounted | skipped).items())
-    info = container(parameters=[{"key": "tmpfs", "value": "/run/memory"}])
+    info = container(image=image_with("filled"), parameters=[{"key": "tmpfs", "value": "/run/memory"}])
     command = "cd $MESOS_SANDBOX; " + " && ".join(f"touch {one}/row" for one in mounted.values())
 
-    with agent_with_volumes("abcdef", **FLAGS) as site:
+    with agent_with_volumes("abcdef", **FLAGS, docker=dockerd.COMMAND) as site:
         name = site.launch(command, info, resources=disks)
         site.reaches(name, "TASK_FINISHED")
         assert [one for one in "abcdef" if (directory_of(site, one) / "row").exists()] == [*mounted]
 
         notes = stderr(site, name)
         assert [one for one in "abcdef" if f"'{one}' is not mounted" in notes] == [*skipped]
+        assert [one for one in "abcdef" if f"'{one}' is empty" in notes] == [*"abd"]
+        assert not dockerd.calls("create") and not dockerd.calls("cp")
+
+        (directory_of(site, "e") / "row").touch()
+        refused = site.reaches(site.launch(command, info, resources=disks), "TASK_FAILED")
+        assert "'e' has files, but cannot be mounted at '/run/memory'" in refused["message"]
+        site.until_idle()
+        assert [one for one in "abcdef" if (directory_of(site, one) / "row").exists()] == [*"abcde"]
+
+
+def test_a_volume_that_the_image_declares_below_a_persistent_one_hides_no_file():
+    info = container(image=image_with("declaring", 'VOLUME ["/db/data", "/exact"]'))
+    disks = (volume("a", "/db"), volume("b", "/exact"))
+
+    with agent_with_volumes(**FLAGS) as site:
+        (directory_of(site, "a") / "beside").touch()
+        name = site.launch("ls /db/beside && : >/exact/row && sleep 1000", info, resources=disks)
+        eventually((directory_of(site, "b") / "row").exists, 60, "the task has written")
+        warning = "'a' is not mounted at '/db/data', so data written there is not kept"
+        assert warning in stderr(site, name) and stderr(site, name).count("not mounted") == 1
+        (line,) = eventually(lambda: unmounted(site.agent.master), 60, "doctor warns")
+        assert warning in line
+        site.kill(name)
+
+        (directory_of(site, "a") / "data/row").touch()
+        refused = site.reaches(site.launch("true", info, resources=disks), "TASK_FAILED")
+        assert "cannot be mounted at '/db/data': the image declares a VOLUME" in refused["message"]
 
 
 def test_a_custom_executor_gets_its_own_volumes_and_not_those_of_its_tasks():

@@ -4,6 +4,7 @@
 
 mod abandon;
 mod acknowledgement;
+mod admit_volumes;
 mod adoption;
 mod apply_operation;
 pub(crate) mod authenticate;
@@ -391,6 +392,9 @@ impl Agent {
             }
             Event::ContainerLaunched { container, result } => self.executor_launched(&container, result),
             Event::ResourcesUpdated { ticket, result } => self.resources_updated(ticket, result),
+            Event::VolumesChecked { ticket, container, refused } => {
+                self.volumes_checked(ticket, container, &refused);
+            }
             Event::LimitExceeded { ticket, limitation } => self.limit_exceeded(ticket, *limitation),
             Event::ContainerStatus { ticket, status } => self.container_status(ticket, status.map(|s| *s)),
             Event::ContainerStatusIncomplete { ticket } => self.container_status_incomplete(ticket),

@@ -186,6 +186,17 @@ pub struct Launch {
     pub task_volumes: Vec<mesos::Resource>,
 }
 
+/// The persistent volumes of a task.
+#[derive(Debug, Clone)]
+pub struct TaskVolumes {
+    /// Which.
+    pub task: TaskId,
+    /// As the task asked for them.
+    pub volumes: Vec<mesos::Resource>,
+    /// A task in a group gets them in a container of its own.
+    pub in_group: bool,
+}
+
 /// One thing to do.
 #[derive(Debug, Clone)]
 pub enum Effect {
@@ -271,6 +282,16 @@ pub enum Effect {
         limits: BTreeMap<String, mesos::value::Scalar>,
         /// The exclusive volumes of ended tasks that it may still have, also from before a restart.
         ended_volumes: Vec<mesos::Resource>,
+    },
+    /// Asks which of these tasks must not run for lack of a volume, after the update that added
+    /// their resources; answered by `VolumesChecked` within a deadline.
+    CheckVolumes {
+        /// Of the answer.
+        ticket: Ticket,
+        /// That of their executor.
+        container: ContainerId,
+        /// Only those with persistent volumes.
+        tasks: Vec<TaskVolumes>,
     },
     /// Asks for a container's status; answered by `ContainerStatus`.
     QueryContainerStatus {

@@ -178,6 +178,15 @@ pub enum Event {
         /// Why not. An unknown container is no error.
         result: Result<(), String>,
     },
+    /// A `CheckVolumes` ended.
+    VolumesChecked {
+        /// Of the check.
+        ticket: Ticket,
+        /// Of the check.
+        container: ContainerId,
+        /// The tasks that must not run, each with the cause and the remedy.
+        refused: Vec<(TaskId, String)>,
+    },
     /// Comes before the answer to `QueryContainerStatus` if the container has exceeded a limit.
     LimitExceeded {
         /// Of the query.

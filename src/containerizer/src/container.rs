@@ -18,7 +18,6 @@ use crate::host::process::Handle;
 use crate::io::logger::Logging;
 use crate::io::switchboard::Switchboard;
 use crate::placement::Placements;
-use crate::placement::site::DockerObstacles;
 use crate::steps::release::{Refusal, Release, Setup};
 use crate::{ContainerId, docker};
 
@@ -98,8 +97,8 @@ pub(crate) struct Launch {
     pub isolated: ContainerLaunchInfo,
     /// What a Docker image says about GPUs.
     pub image: ImageConfig,
-    /// What keeps persistent volumes out of a Docker image.
-    pub volume_obstacles: DockerObstacles,
+    /// The paths at which Docker makes anonymous volumes for the image.
+    pub image_volumes: Vec<String>,
     /// Set between the fork and the release. Dropping it ends the first process.
     pub release: Option<Release>,
     /// Set by the release.
@@ -115,7 +114,7 @@ impl Launch {
             resolved: None,
             isolated: ContainerLaunchInfo::default(),
             image: ImageConfig::default(),
-            volume_obstacles: DockerObstacles::new(),
+            image_volumes: Vec::new(),
             release: None,
             refusal: Refusal::default(),
         }

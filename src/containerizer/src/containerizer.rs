@@ -7,6 +7,7 @@ pub(crate) mod inspection;
 pub(crate) mod nested;
 pub(crate) mod progress;
 mod retired;
+mod task_volumes;
 pub(crate) mod unmounted;
 
 use std::collections::BTreeMap;

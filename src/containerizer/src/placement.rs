@@ -10,8 +10,10 @@
 //! | `site` | Which paths a container can have a volume at |
 //! | `executor` | The volumes of a top-level container |
 //! | `nested` | The volumes that a nested container gets from its parent |
-//! | `obstacle` | Why a volume is not mounted |
+//! | `obstacle` | Why a volume is not mounted, and the remedy |
+//! | `contents` | Whether a volume has data, so that its task must not run without it |
 
+pub(crate) mod contents;
 pub(crate) mod executor;
 pub(crate) mod nested;
 mod obstacle;
@@ -19,6 +21,7 @@ pub(crate) mod site;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use proto::mesos::volume::Mode;
 use proto::mesos::{Resource, Volume};
 use resources::unmounted::is_mountable;
 
@@ -32,9 +35,19 @@ pub(crate) struct Placement {
     pub resource: Resource,
     /// The volume's path in the sandbox of the top-level container.
     pub place: Result<String, Obstacle>,
+    /// The volume stays out, and its task has yet to be admitted without it.
+    pub is_pending: bool,
 }
 
 impl Placement {
+    pub fn new(resource: Resource, place: Result<String, Obstacle>) -> Placement {
+        Placement {
+            resource,
+            place,
+            is_pending: false,
+        }
+    }
+
     fn is_of(&self, volume: &Resource) -> bool {
         persistence_id(&self.resource) == persistence_id(volume)
             && has_same_directory(&self.resource, volume)
@@ -81,8 +94,37 @@ impl Placements {
         self.lock().clone()
     }
 
-    pub fn set(&self, placements: Vec<Placement>) {
-        *self.lock() = Some(placements);
+    pub fn set(&self, mut placements: Vec<Placement>) {
+        let mut all = self.lock();
+
+        // A task may have been admitted while the update worked on its copy of the placements.
+        for new in placements.iter_mut().filter(|one| one.is_pending) {
+            let mut old = all.iter().flatten();
+            new.is_pending = !old.any(|old| old.answers(&new.resource) && !old.is_pending);
+        }
+        *all = Some(placements);
+    }
+
+    /// What became of a task's volume. `None` if the container no longer has that task.
+    pub fn of_task(&self, volume: &Resource, in_group: bool) -> Option<Placement> {
+        let all = self.lock();
+        let found = placement_in(all.as_deref()?, volume)?;
+        if found.answers(volume) || in_group {
+            return Some(found.clone());
+        }
+
+        // An update has each shared volume once, with the path of one task.
+        Some(Placement {
+            is_pending: true,
+            ..Placement::new(volume.clone(), Err(Obstacle::SharedPath))
+        })
+    }
+
+    /// A task runs without this volume from now on.
+    pub fn set_admitted(&self, volume: &Resource) {
+        for placement in self.lock().iter_mut().flatten() {
+            placement.is_pending &= !placement.answers(volume);
+        }
     }
 
     /// The volumes that are in the sandbox.
@@ -100,6 +142,25 @@ impl Placements {
         let own = all.into_iter().filter(|placement| placement.is_of(volume));
         own.filter_map(|placement| placement.place.ok()).collect()
     }
+}
+
+/// The placement of one of a task's volumes, preferably that for the task's own path.
+fn placement_in<'a>(placements: &'a [Placement], volume: &Resource) -> Option<&'a Placement> {
+    let exact = placements.iter().find(|one| one.answers(volume));
+    exact.or_else(|| placements.iter().find(|one| one.is_of(volume)))
+}
+
+/// The note for a read-only volume at `path` that is linked instead of mounted.
+pub(crate) fn writable_note(path: &str) -> String {
+    format!(
+        "The volume at '{}' is writable, although its mode is RO. A read-only volume needs the \
+         isolators 'filesystem/linux' and 'volume/sandbox_path'.",
+        path.escape_debug()
+    )
+}
+
+pub(crate) fn is_read_only(volume: &Resource) -> bool {
+    volume_of(volume).is_some_and(|volume| volume.mode() == Mode::Ro)
 }
 
 /// `None` unless the resource is a persistent volume.
@@ -131,10 +192,7 @@ pub(crate) fn annotate(resources: &[Resource], placements: &[Placement]) -> Vec<
     let mut annotated = Vec::from_iter(resources.iter().map(|resource| {
         match placements.iter().find(|one| one.answers(resource)) {
             // The size of a volume can have changed.
-            Some(Placement { place, .. }) => {
-                let (resource, place) = (resource.clone(), place.clone());
-                Placement { resource, place }.annotated()
-            }
+            Some(one) => Placement::new(resource.clone(), one.place.clone()).annotated(),
             None => resource.clone(),
         }
     }));

@@ -16,6 +16,7 @@ mod prepare;
 mod provision;
 pub(crate) mod release;
 mod update;
+mod volume_admission;
 pub(crate) mod volumes;
 mod watch;
 

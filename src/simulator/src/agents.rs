@@ -263,6 +263,17 @@ impl World {
                 resources,
                 ..
             } => self.update_container(agent, &container, ticket, &resources),
+            Effect::CheckVolumes {
+                ticket, container, ..
+            } => {
+                // The model's containers get all their volumes.
+                let checked = Event::VolumesChecked {
+                    ticket,
+                    container,
+                    refused: Vec::new(),
+                };
+                self.answer_agent(agent, 0, checked);
+            }
             Effect::QueryContainerStatus {
                 ticket, container, ..
             } => self.answer_agent(

@@ -91,7 +91,7 @@ impl Agent {
         let Some(continuation) = self.continuations.remove(&ticket) else { return };
         match continuation {
             Continuation::Deliver(delivery) => match result {
-                Ok(()) => self.delivery_progressed(&delivery),
+                Ok(()) => self.delivery_updated(&delivery),
                 Err(error) => self.delivery_failed(&delivery, &error),
             },
             Continuation::ContainerUpdate { framework, executor, container } => {

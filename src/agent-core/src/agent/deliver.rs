@@ -23,12 +23,12 @@ use crate::timers::Timer;
 /// Names a delivery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DeliveryId {
-    container: ContainerId,
-    number: u64,
+    pub(super) container: ContainerId,
+    pub(super) number: u64,
 }
 
 impl Agent {
-    /// Writes first, changes the container's resources, gives a new executor its time, then sends.
+    /// Writes first, changes the container's resources, checks the volumes, gives a new executor its time, then sends.
     pub(super) fn start_delivery(
         &mut self,
         executor: &Executor,
@@ -42,6 +42,7 @@ impl Agent {
             tasks,
             groups,
             awaited: 1 + usize::from(!writes.is_empty()) + usize::from(executor.tasks_from > self.now),
+            is_checking: false,
         };
         if let Some(executor) = self.executor_of_container_mut(&id.container) {
             executor.deliveries.insert(id.number, delivery);
@@ -114,14 +115,23 @@ impl Agent {
 
     pub(super) fn delivery_progressed(&mut self, id: &DeliveryId) {
         let Some(executor) = self.executor_of_container_mut(&id.container) else { return };
-        let Some(delivery) = executor.deliveries.get_mut(&id.number) else { return };
-        delivery.awaited = delivery.awaited.saturating_sub(1);
-        if delivery.awaited == 0
-            && let Some(delivery) = self.take_delivery(id)
+        if let Some(delivery) = executor.deliveries.get_mut(&id.number) {
+            delivery.awaited = delivery.awaited.saturating_sub(1);
+        }
+
+        while let Some(delivery) = self.take_ready_delivery(&id.container)
             && let Some(executor) = self.executor_of_container(&id.container)
         {
             self.deliver(&executor, &delivery);
         }
+    }
+
+    /// An executor gets its tasks in the order of their launches, so none passes a check of volumes.
+    fn take_ready_delivery(&mut self, container: &ContainerId) -> Option<Delivery> {
+        let deliveries = &mut self.executor_of_container_mut(container)?.deliveries;
+        let mut free = deliveries.iter().take_while(|(_, one)| !one.is_checking);
+        let number = *free.find(|(_, one)| one.awaited == 0)?.0;
+        deliveries.remove(&number)
     }
 
     fn deliver(&mut self, executor: &Executor, delivery: &Delivery) {

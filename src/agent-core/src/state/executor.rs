@@ -75,6 +75,15 @@ pub(crate) struct Delivery {
     pub groups: Vec<Arc<mesos::TaskGroupInfo>>,
     /// Answers that have not come.
     pub awaited: usize,
+    /// One of those is the answer to `CheckVolumes`.
+    pub is_checking: bool,
+}
+
+impl Delivery {
+    pub fn contains(&self, task: &TaskId) -> bool {
+        let mut grouped = self.groups.iter().flat_map(|group| &group.tasks);
+        self.tasks.contains(task) || grouped.any(|one| one.task_id.value == task.as_str())
+    }
 }
 
 /// One executor run.

@@ -51,6 +51,8 @@ pub struct World {
     pub hold_destroys: bool,
     /// Changes of containers' resources never return.
     pub hold_updates: bool,
+    /// Checks of volumes are answered by the test.
+    pub hold_volume_checks: bool,
     /// Containers never finish starting.
     pub hold_launches: bool,
     pub held_removals: Vec<String>,
@@ -101,6 +103,7 @@ impl World {
             hold_removals: false,
             hold_destroys: false,
             hold_updates: false,
+            hold_volume_checks: false,
             hold_launches: false,
             held_removals: Vec::new(),
             hook_answers: Vec::new(),
@@ -301,6 +304,10 @@ impl World {
             Effect::UpdateResources { ticket, .. } => {
                 let result = self.fail_updates.clone().map_or(Ok(()), Err);
                 vec![Event::ResourcesUpdated { ticket, result }]
+            }
+            Effect::CheckVolumes { .. } if self.hold_volume_checks => Vec::new(),
+            Effect::CheckVolumes { ticket, container, .. } => {
+                vec![Event::VolumesChecked { ticket, container, refused: Vec::new() }]
             }
             Effect::QueryContainerStatus { ticket, container, .. } => {
                 let pending = self.isolator_address.as_deref() == Some("pending");

@@ -86,6 +86,9 @@ pub fn line(effect: &Effect, names: &mut Names, log: bool) -> Option<String> {
             let limits = if limits.is_empty() { String::new() } else { format!(" limits {limits:?}") };
             format!("update {} to {}{limits}", names.container(container.as_str()), amounts(resources))
         }
+        Effect::CheckVolumes { container, .. } => {
+            format!("check-volumes {}", names.container(container.as_str()))
+        }
         Effect::QueryContainerStatus { container, .. } => {
             format!("query-status {}", names.container(container.as_str()))
         }

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use agent_core::effect::{self, Effect, Launch};
+use agent_core::effect::{self, Effect, Launch, TaskVolumes};
 use agent_core::event::Remains;
-use agent_core::ids::{ContainerId, Pid, RequestId, Ticket};
+use agent_core::ids::{ContainerId, Pid, RequestId, TaskId, Ticket};
 use agent_core::message::OutgoingMessage;
 use agent_core::recovered::RecoverableContainer;
 use agent_core::state::AgentState;
@@ -13,7 +13,7 @@ use authorizer::Action;
 use daemon::Ended;
 use daemon::authorization::readers;
 use daemon::authorizer_plugin::Identity;
-use containerizer::{Kind, LaunchRequest, Notice, Recoverable, detect};
+use containerizer::{Containerizer, Kind, LaunchRequest, Notice, Recoverable, detect};
 use libprocess::http::Response;
 use libprocess::{LinkMode, Upid};
 use proto::mesos::{ContainerInfo, container_info};
@@ -64,6 +64,13 @@ impl Shell {
                 self.containerizer.set_ended_volumes(container.as_str(), ended_volumes);
                 let update = self.containerizer.update(container.as_str(), resources, limits);
                 self.containerizer.notify_when_updated(ticket.0, update);
+            }
+            Effect::CheckVolumes { ticket, container, tasks } => {
+                let (containerizer, answered) = (self.containerizer.clone(), self.answered.clone());
+                tokio::spawn(async move {
+                    let refused = refused_tasks(&containerizer, &container, tasks).await;
+                    let _ = answered.send(Event::VolumesChecked { ticket, container, refused });
+                });
             }
             Effect::QueryContainerStatus { ticket, container, task_failed, failed_by_sigkill } => {
                 if task_failed {
@@ -248,6 +255,25 @@ fn kind(container: &RecoverableContainer) -> Kind {
         Some(container_info::Type::Docker) => Kind::DockerExecutor,
         Some(container_info::Type::Mesos) | None => Kind::Mesos,
     }
+}
+
+/// The checks run side by side, because each can wait for a disk until its deadline.
+async fn refused_tasks(
+    containerizer: &Containerizer,
+    container: &ContainerId,
+    tasks: Vec<TaskVolumes>,
+) -> Vec<(TaskId, String)> {
+    let checks = Vec::from_iter(tasks.into_iter().map(|one| {
+        let check = containerizer.admit_task(container.as_str(), one.volumes, one.in_group);
+        (one.task, tokio::spawn(check))
+    }));
+
+    let mut refused = Vec::new();
+    for (task, check) in checks {
+        let result = check.await.unwrap_or_else(|error| Err(error.to_string().into()));
+        refused.extend(result.err().map(|error| (task, error.to_string())));
+    }
+    refused
 }
 
 fn forward(notice: Notice, answered: &UnboundedSender<Event>) {

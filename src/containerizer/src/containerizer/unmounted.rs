@@ -24,7 +24,8 @@ impl Containerizer {
             .driver
             .read(|table| Vec::from_iter(table.containers().cloned()))
         {
-            for placement in container.volumes.get().into_iter().flatten() {
+            let placements = container.volumes.get().into_iter().flatten();
+            for placement in placements.filter(|one| !one.is_pending) {
                 unmounted.extend(placement.warning().map(|warning| UnmountedVolume {
                     container: container.id.root().value.clone(),
                     id: persistence_id(&placement.resource).to_owned(),

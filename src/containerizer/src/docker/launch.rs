@@ -15,6 +15,7 @@ use crate::concurrency::queues;
 use crate::container::Launch;
 use crate::isolator::Operation;
 use crate::isolators::volume_paths;
+use crate::steps::volumes::admit_container;
 use crate::{Config, hooks, secrets};
 
 /// Checks the configuration, and consults hooks, the secret resolver and the logger.
@@ -52,7 +53,7 @@ async fn is_restricted(target: &Target, config: &Arc<ContainerConfig>) -> Result
         .is_some())
 }
 
-/// Gets the image, gives the sandbox to the image's user, and looks where volumes fit.
+/// Gets the image, and gives the sandbox to the image's user.
 pub async fn pull(agent: &Config, target: &Target, launch: &mut Launch) -> Result<(), String> {
     let (settings, config, began) = (&target.settings, &launch.request.config, Instant::now());
     let image = tokio::select! {
@@ -79,8 +80,7 @@ pub async fn pull(agent: &Config, target: &Target, launch: &mut Launch) -> Resul
             );
         }
     }
-    let of_tasks = &launch.request.task_volumes;
-    launch.volume_obstacles = volumes::obstacles(agent, target, config, of_tasks).await?;
+    launch.image_volumes = image.map(|image| image.volumes).unwrap_or_default();
     hooks::launch::post_fetch(&agent.modules.hooks, &target.id, config).await
 }
 
@@ -90,27 +90,25 @@ pub async fn prepare(
     target: Target,
     launch: &mut Launch,
 ) -> Result<(), String> {
-    let (agent, config, image) = (
+    let (settings, config, image) = (
         Arc::clone(agent),
         Arc::clone(&launch.request.config),
         std::mem::take(&mut launch.image),
     );
     let of_tasks = launch.request.task_volumes.clone();
-    let obstacles = std::mem::take(&mut launch.volume_obstacles);
+    let image_volumes = std::mem::take(&mut launch.image_volumes);
     let dependency = volume_paths::dependency(&agent.work_dir, Operation::Prepare(&config));
     let acquire = move || {
-        agent
+        settings
             .gpus
             .iter()
             .try_for_each(|gpus| gpus::allocate(gpus, &target, &config, &image))?;
-        crate::isolators::host_paths::Creatable::new(&agent).mark_writable(&config);
-        Ok::<_, String>(volumes::mount(
-            &agent, &target, &config, &of_tasks, obstacles,
-        )?)
+        crate::isolators::host_paths::Creatable::new(&settings).mark_writable(&config);
+        let placed = volumes::mount(&settings, &target, &config, &of_tasks, &image_volumes)?;
+        Ok::<_, String>(placed)
     };
-    let placements = blocking::run_as("prepare", dependency, acquire).await??;
-    launch.container.volumes.set(placements);
-    Ok(())
+    let placed = blocking::run_as("prepare", dependency, acquire).await??;
+    Ok(admit_container(agent, launch, placed).await?)
 }
 
 /// Starts the executor, as a program or in a container. After an error, it does not run.

@@ -12,7 +12,7 @@ use super::{Settings, cli};
 use crate::concurrency::blocking::{self, Dependency};
 use crate::host::gpu::image::{ImageConfig, LABEL};
 
-/// What an image says about its user and about GPUs.
+/// What an image says about its user, its volumes and GPUs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Image {
     /// `sha256:...`
@@ -21,6 +21,8 @@ pub struct Image {
     user: String,
     /// Its variables and labels, as far as GPUs need them.
     pub config: ImageConfig,
+    /// The paths of its `VOLUME` instructions.
+    pub volumes: Vec<String>,
 }
 
 impl Image {
@@ -65,7 +67,12 @@ impl Image {
         };
         let labelled =
             matches!(setting("Labels"), Some(Value::Object(labels)) if labels.contains_key(LABEL));
+        let volumes = match setting("Volumes") {
+            Some(Value::Object(volumes)) => volumes.keys().cloned().collect(),
+            _ => Vec::new(),
+        };
         Some(Image {
+            volumes,
             id: text(image.get("Id")),
             user: text(setting("User")),
             config: ImageConfig {

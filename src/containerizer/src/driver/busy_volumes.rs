@@ -13,7 +13,7 @@ use crate::concurrency::blocking::{self, Dependency};
 use crate::container::Container;
 use crate::container::notice::Notice;
 use crate::error::{Error, with_retries};
-use crate::host::open_files::{self, Writer};
+use crate::host::open_files::{self, Location, Writer};
 use crate::isolator::OwnedUpdate;
 use crate::isolators::ended_volume::EndedVolume;
 use crate::isolators::filesystem_posix::has_same_directory;
@@ -89,8 +89,11 @@ impl Driver {
 
         // After a restart, the isolators do not know what the container had.
         let is_recovered = update.before.is_empty();
+        let locations = Vec::from_iter(found.iter().map(|volume| volume.location.clone()));
+        let writers = self.writers(container, locations, None).await;
+        let mut writers = writers.unwrap_or_default().into_iter();
         for volume in found.into_iter().map(Arc::new) {
-            if let Ok(Some(writer)) = self.writer(container, &volume, None).await {
+            if let Some(writer) = writers.next().flatten() {
                 tracing::info!(
                     "Process {} still uses the persistent volume '{}' of an ended task",
                     writer.pid,
@@ -129,26 +132,26 @@ impl Driver {
         }
     }
 
-    /// Starts with the `last` one, because a container can have many thousands of open files.
-    async fn writer(
+    /// One for each location, or none at all. Starts with the `last` one, because a container can
+    /// have many thousands of open files.
+    async fn writers(
         &self,
         container: &Container,
-        volume: &EndedVolume,
+        locations: Vec<Location>,
         last: Option<Writer>,
-    ) -> Result<Option<Writer>, Error> {
-        let Some(first) = container.pid() else {
-            return Ok(None);
+    ) -> Result<Vec<Option<Writer>>, Error> {
+        let Some(first) = container.pid().filter(|_| !locations.is_empty()) else {
+            return Ok(Vec::new());
         };
         let id = container.id.clone();
         let launcher = Arc::clone(&self.steps.launcher);
-        let location = volume.location.clone();
 
         let found = inspect(move || {
-            if last.is_some_and(|writer| writer.can_still_write(&location)) {
-                return Ok(last);
+            if last.is_some_and(|writer| locations.iter().all(|one| writer.can_still_write(one))) {
+                return Ok(vec![last; locations.len()]);
             }
             let pids = launcher.processes(&id, first)?;
-            Ok(open_files::find_writer(&pids, &location)?)
+            Ok(open_files::find_writers(&pids, &locations)?)
         });
         found.await.inspect_err(|error| {
             tracing::warn!("Failed to inspect container {}: {error}", container.id);
@@ -169,7 +172,9 @@ impl Driver {
                 return;
             }
 
-            let found = self.writer(&container, &volume, Some(last)).await;
+            let location = vec![volume.location.clone()];
+            let found = self.writers(&container, location, Some(last)).await;
+            let found = found.map(|writers| writers.into_iter().flatten().next());
             let mut busy = watched.lock().await;
             let Some(index) = busy.iter().position(|other| Arc::ptr_eq(other, &volume)) else {
                 return;

@@ -47,24 +47,27 @@ pub struct Writer {
 impl Writer {
     /// Whether it still has what made it a writer. Reads none of its other descriptors. Blocks.
     pub fn can_still_write(&self, directory: &Location) -> bool {
-        let descriptors = self.descriptor.into_iter();
-        inspect(self.pid, descriptors, directory, &mut Tables::new())
-            .is_ok_and(|found| found.is_some())
+        let mut search = Search::new(std::slice::from_ref(directory));
+        let inspected = search.inspect(self.pid, self.descriptor.into_iter());
+        inspected.is_ok() && search.is_complete()
     }
 }
 
-/// Returns the first such process. Fails only for a lack of descriptors. Blocks.
-pub fn find_writer(pids: &[i32], directory: &Location) -> io::Result<Option<Writer>> {
-    let mut tables = Tables::new();
+/// The first such process for each directory. Fails only for a lack of descriptors. Blocks.
+pub fn find_writers(pids: &[i32], directories: &[Location]) -> io::Result<Vec<Option<Writer>>> {
+    let mut search = Search::new(directories);
     for pid in pids.iter().copied() {
-        match descriptors(pid).and_then(|all| inspect(pid, all, directory, &mut tables)) {
-            Ok(Some(writer)) => return Ok(Some(writer)),
+        if search.is_complete() {
+            break;
+        }
+
+        match descriptors(pid).and_then(|all| search.inspect(pid, all)) {
             Err(error) if libprocess::descriptors::is_lack(&error) => return Err(error),
             // The process has exited, or may not be inspected.
-            Ok(None) | Err(_) => {}
+            Ok(()) | Err(_) => {}
         }
     }
-    Ok(None)
+    Ok(search.writers)
 }
 
 fn descriptors(pid: i32) -> io::Result<impl Iterator<Item = u32>> {
@@ -72,38 +75,71 @@ fn descriptors(pid: i32) -> io::Result<impl Iterator<Item = u32>> {
     Ok(entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()))
 }
 
-/// Looks at these descriptors of a process, at its mappings, and at its working directory.
-fn inspect(
-    pid: i32,
-    descriptors: impl Iterator<Item = u32>,
-    directory: &Location,
-    tables: &mut Tables,
-) -> io::Result<Option<Writer>> {
-    let process = PathBuf::from(format!("/proc/{pid}"));
-    let root = process.join("root").read_link()?;
-    let table = match tables.entry((process.join("ns/mnt").read_link()?, root.clone())) {
-        Entry::Occupied(known) => known.into_mut(),
-        Entry::Vacant(new) => new.insert(mounts::parse(fs::read(process.join("mountinfo"))?)),
-    };
+/// Reads each process and each mount table once, however many directories there are.
+struct Search<'a> {
+    directories: &'a [Location],
+    /// One for each directory.
+    writers: Vec<Option<Writer>>,
+    tables: Tables,
+}
 
-    // After a `chroot`, the table's paths start at the new root, but those of open files do not.
-    let is_inside = |path: PathBuf| {
-        let below_root = path.strip_prefix(&root).ok();
-        let location = below_root.and_then(|path| Location::of(table, &Path::new("/").join(path)));
-        location.is_some_and(|location| directory.contains(&location))
-    };
-
-    for number in descriptors {
-        if writable_path(&process, number)?.is_some_and(is_inside) {
-            let descriptor = Some(number);
-            return Ok(Some(Writer { pid, descriptor }));
+impl<'a> Search<'a> {
+    fn new(directories: &'a [Location]) -> Self {
+        Search {
+            directories,
+            writers: vec![None; directories.len()],
+            tables: Tables::new(),
         }
     }
 
-    let has_access = is_inside(process.join("cwd").read_link()?)
-        || shared_mappings(&fs::read(process.join("maps"))?).any(is_inside);
-    let descriptor = None;
-    Ok(has_access.then_some(Writer { pid, descriptor }))
+    fn is_complete(&self) -> bool {
+        self.writers.iter().all(Option::is_some)
+    }
+
+    /// Looks at these descriptors of a process, at its working directory, and at its mappings.
+    fn inspect(&mut self, pid: i32, descriptors: impl Iterator<Item = u32>) -> io::Result<()> {
+        let process = PathBuf::from(format!("/proc/{pid}"));
+        let root = process.join("root").read_link()?;
+        let view = (process.join("ns/mnt").read_link()?, root);
+        if let Entry::Vacant(new) = self.tables.entry(view.clone()) {
+            new.insert(mounts::parse(fs::read(process.join("mountinfo"))?));
+        }
+
+        for number in descriptors {
+            if let Some(path) = writable_path(&process, number)? {
+                let descriptor = Some(number);
+                self.record(&view, &path, Writer { pid, descriptor });
+                if self.is_complete() {
+                    return Ok(());
+                }
+            }
+        }
+
+        let descriptor = None;
+        let writer = Writer { pid, descriptor };
+        self.record(&view, &process.join("cwd").read_link()?, writer);
+        if !self.is_complete() {
+            for path in shared_mappings(&fs::read(process.join("maps"))?) {
+                self.record(&view, &path, writer);
+            }
+        }
+        Ok(())
+    }
+
+    /// `writer` can write to `path`. `view` has its mount namespace and its root directory.
+    fn record(&mut self, view: &(PathBuf, PathBuf), path: &Path, writer: Writer) {
+        // After a `chroot`, the table's paths start at the new root, but those of open files do not.
+        if let Some(table) = self.tables.get(view)
+            && let Ok(below_root) = path.strip_prefix(&view.1)
+            && let Some(location) = Location::of(table, &Path::new("/").join(below_root))
+        {
+            for (directory, found) in self.directories.iter().zip(&mut self.writers) {
+                if directory.contains(&location) {
+                    found.get_or_insert(writer);
+                }
+            }
+        }
+    }
 }
 
 /// `None` unless it is a file that is open for writing, or an open directory.
@@ -159,13 +195,17 @@ mod tests {
         let location = Location::of(&mounts::table().unwrap(), &directory).unwrap();
 
         let first = fs::File::create(directory.join("first")).unwrap();
-        let writer = find_writer(&[pid], &location).unwrap().unwrap();
+        let elsewhere = Location::of(&mounts::table().unwrap(), &directory.join("x")).unwrap();
+        let both = [location.clone(), elsewhere];
+        let [Some(writer), None] = find_writers(&[pid], &both).unwrap()[..] else {
+            panic!("only the first directory has a writer");
+        };
         let _second = fs::File::create(directory.join("second")).unwrap();
         assert!(writer.can_still_write(&location));
 
         drop(first);
         assert!(!writer.can_still_write(&location));
-        assert!(find_writer(&[pid], &location).unwrap().is_some());
+        assert!(find_writers(&[pid], &both).unwrap()[0].is_some());
         fs::remove_dir_all(directory).unwrap();
     }
 

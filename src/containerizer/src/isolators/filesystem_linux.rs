@@ -6,7 +6,7 @@
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/filesystem/linux.cpp`.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -102,15 +102,14 @@ impl FilesystemLinux {
         FilesystemLinux { work_dir: work_dir.to_owned(), ..FilesystemLinux::default() }
     }
 
-    fn mount(&self, directory: &Path, volume: &Resource, name: &str, may_be_in_use: bool) -> Result<(), Error> {
+    fn mount(&self, directory: &Path, volume: &Resource, name: &str, may_be_in_use: bool, table: &[mounts::Mount]) -> Result<(), Error> {
         let target = directory.join(name);
         let _alone = one_at_a_time(volume);
         // Known from before the agent was restarted; a link is from a time with `filesystem/posix`.
-        let table = mounts::table().map_err(|error| Error::io("Failed to get mount table", &error))?;
         let linked = target.read_link().is_ok_and(|original| Some(original) == volume_path(&self.work_dir, volume));
         // A hidden mount of a running task stays as it is. One that an ended task left must not count for the next task.
         let is_mounted = |point: &Path| {
-            if may_be_in_use { table.iter().any(|mount| mount.target == point) } else { mounts::is_mount_point(&table, point) }
+            if may_be_in_use { table.iter().any(|mount| mount.target == point) } else { mounts::is_mount_point(table, point) }
         };
         if linked || directory.canonicalize().is_ok_and(|real| is_mounted(&real.join(name))) {
             return Ok(());
@@ -120,6 +119,8 @@ impl FilesystemLinux {
         };
         let is_source = |path: &Path| Held::trusted(path).and_then(|held| held.is(&Held::trusted(&source)?)).unwrap_or(false);
         if !(self.volume_groups && volume_groups::manages(volume)) {
+            // Another container may have mounted a shared volume since `table` was read.
+            let table = if volume.shared.is_some() { mount_table()? } else { Vec::new() };
             own(directory, volume, &source, || {
                 // Volumes on other file systems are not accessed, because they may hang.
                 let around = source.canonicalize().ok().and_then(|real| mounts::around(&table, &real));
@@ -153,10 +154,32 @@ impl FilesystemLinux {
                 Error::io(format_args!("Failed to unmount unneeded persistent volume at '{}'", target.display()), &error)
             })?;
         }
+        if not_in(now, before).next().is_none() {
+            return Ok(());
+        }
+        self.mount_new(directory, before, now, &mount_table()?)
+    }
+
+    /// Mounts what `now` asks for and `before` does not. `table` is from before these mounts.
+    pub fn mount_new(
+        &self,
+        directory: &Path,
+        before: &[Resource],
+        now: &[Resource],
+        table: &[mounts::Mount],
+    ) -> Result<(), Error> {
         // The first update after a restart does not know what the container had.
         let may_be_in_use = before.is_empty();
-        not_in(now, before).try_for_each(|(volume, name)| self.mount(directory, volume, name, may_be_in_use))
+
+        // A shared volume is listed once for each of its users.
+        let mut names = HashSet::new();
+        let mut new = not_in(now, before).filter(|(_, name)| names.insert(*name));
+        new.try_for_each(|(volume, name)| self.mount(directory, volume, name, may_be_in_use, table))
     }
+}
+
+fn mount_table() -> Result<Vec<mounts::Mount>, Error> {
+    mounts::table().map_err(|error| Error::io("Failed to get mount table", &error))
 }
 
 /// Removes a persistent volume from a sandbox. An error ends the executor, with its other tasks.

@@ -10,7 +10,7 @@ use resources::unmounted::is_mountable;
 use super::obstacle::{Obstacle, Problem, settle};
 use super::site::{Occupant, Site, Target, overlap};
 use super::{Placement, asked_path, persistent, volume_of};
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 use crate::isolators::filesystem_posix::persistence_id;
 
 /// Whose a volume is.
@@ -52,8 +52,13 @@ pub fn kept(
     resources: &[Resource],
     docker: bool,
 ) -> Vec<Placement> {
-    // Docker cannot unmount a volume of a running container.
     placements.retain(|one| {
+        // A refused task leaves no trace, even if other tasks share its volume.
+        if one.is_pending {
+            return persistent(resources).any(|volume| one.answers(volume));
+        }
+
+        // Docker cannot unmount a volume of a running container.
         (docker && one.place.is_ok()) || persistent(resources).any(|volume| one.is_of(volume))
     });
     placements
@@ -85,12 +90,31 @@ fn add(
 
     for (volume, tenant) in wanted {
         if !placements.iter().any(|one| one.answers(volume)) {
-            let place = settle(choose(site, &placements, volume, tenant))?;
-            let resource = volume.clone();
-            placements.push(Placement { resource, place });
+            placements.push(place(site, &placements, volume, tenant)?);
         }
     }
     Ok(placements)
+}
+
+fn place(
+    site: &Site<'_>,
+    others: &[Placement],
+    volume: &Resource,
+    tenant: Tenant,
+) -> Result<Placement, Error> {
+    let place = match settle(choose(site, others, volume, tenant)) {
+        Ok(place) => place.and_then(|path| site.check_directory(volume).map(|()| path)),
+        // An error would end the executor's other tasks. A lack of descriptors is retried.
+        Err(error) if tenant == Tenant::Task && error.kind() != ErrorKind::NoDescriptors => {
+            Err(Obstacle::Failed(error.into()))
+        }
+        Err(error) => return Err(error),
+    };
+
+    Ok(Placement {
+        is_pending: tenant == Tenant::Task && place.is_err(),
+        ..Placement::new(volume.clone(), place)
+    })
 }
 
 fn choose(
@@ -127,10 +151,15 @@ fn choose_direct(
             return claim(site, others, volume, asked.to_owned());
         }
 
-        // The task would write into the other volume. As in Apache Mesos, the second link fails.
-        let is_linked = !site.mounts && others.iter().any(|one| one.place.as_deref() == Ok(asked));
-        if !is_linked {
-            check_others(others, asked)?;
+        // The task would write into the other volume. In Apache Mesos, the second link fails.
+        let mut linked = others.iter().filter(|_| !site.mounts);
+        if linked.any(|one| one.place.as_deref() == Ok(asked) && !one.is_of(volume)) {
+            return Err(Obstacle::Occupied.into());
+        }
+
+        check_others(others, volume, asked)?;
+        if tenant == Tenant::Task {
+            site.check_name(asked, volume)?;
         }
         return Ok(asked.to_owned());
     }
@@ -144,7 +173,7 @@ fn choose_direct(
         Target::Image(path) => {
             site.check_volumes(&path, site.container_volumes())?;
             site.check_volumes(&path, &in_image(site, others))?;
-            site.clear_image(&path)?;
+            site.prepare_image(&path)?;
             stage(site, others, volume)
         }
     }
@@ -177,10 +206,10 @@ fn claim(
     volume: &Resource,
     path: String,
 ) -> Result<String, Problem> {
-    check_others(others, &path)?;
+    check_others(others, volume, &path)?;
 
     // A busy volume is still there when its executor gets it back.
-    if !is_mounted(site, site.occupant(&path, volume)?) {
+    if !site.is_available(&path, volume)? {
         site.clear_sandbox(&path)?;
     }
     Ok(path)
@@ -190,8 +219,12 @@ fn is_mounted(site: &Site<'_>, occupant: Occupant) -> bool {
     occupant == Occupant::Volume || (occupant == Occupant::Mount && site.mounts)
 }
 
-fn check_others(others: &[Placement], path: &str) -> Result<(), Obstacle> {
-    let mut places = others.iter().filter_map(|one| one.place.as_ref().ok());
+fn check_others(others: &[Placement], volume: &Resource, path: &str) -> Result<(), Obstacle> {
+    // Tasks can spell the path of a shared volume differently.
+    let is_other = |one: &&Placement| one.place.as_deref() != Ok(path) || !one.is_of(volume);
+    let others = others.iter().filter(is_other);
+
+    let mut places = others.filter_map(|one| one.place.as_ref().ok());
     if places.any(|place| overlap(place, path)) {
         return Err(Obstacle::OtherVolume);
     }
@@ -253,12 +286,10 @@ pub fn after_restart(site: &Site<'_>, resources: &[Resource]) -> Result<Vec<Plac
                 && (site.mounts || *occupant == Occupant::Nothing);
             *occupant == Occupant::Volume
                 || ((is_mounted(site, *occupant) || is_restored)
-                    && check_others(&placements, path).is_ok())
+                    && check_others(&placements, volume, path).is_ok())
         });
-        placements.push(Placement {
-            resource: volume.clone(),
-            place: usable.map(|(_, path)| path).ok_or(Obstacle::StartedWithout),
-        });
+        let place = usable.map(|(_, path)| path).ok_or(Obstacle::StartedWithout);
+        placements.push(Placement::new(volume.clone(), place));
     }
     Ok(placements)
 }

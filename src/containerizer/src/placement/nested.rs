@@ -2,7 +2,7 @@
 //!
 //! They are in the sandbox of its parent, and the default executor asks for each as a PARENT volume
 //! with the same path on both sides. This module points those at where the volumes really are.
-//! Without an isolator for PARENT volumes, it also links them, and refuses nothing.
+//! Without an isolator for PARENT volumes, it also links them.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use resources::unmounted::is_mountable;
 
 use super::obstacle::{Obstacle, Problem, settle};
 use super::site::{Site, Target};
-use super::{Placement, asked_path, persistent};
+use super::{Placement, asked_path, persistent, placement_in, writable_note};
 use crate::error::Error;
 use crate::files::sandbox;
 use crate::isolators::filesystem_posix::volume_path;
@@ -27,7 +27,9 @@ pub struct Outcome {
     /// They replace those of its `ContainerInfo`.
     pub volumes: Vec<Volume>,
     pub placements: Vec<Placement>,
-    /// About volumes that are not persistent.
+    /// Its own persistent volumes that are mounted in its image.
+    pub in_image: Vec<Resource>,
+    /// For its `stderr`, besides the warnings of `placements`.
     pub notes: Vec<String>,
 }
 
@@ -47,12 +49,6 @@ fn take_request(volumes: &mut Vec<Volume>, resource: &Resource) -> Option<Volume
     volumes.extract_if(.., is_request).last()
 }
 
-/// The parent's placement of one of its task's volumes.
-fn placement_in<'a>(parent: &'a [Placement], volume: &Resource) -> Option<&'a Placement> {
-    let exact = parent.iter().find(|one| one.answers(volume));
-    exact.or_else(|| parent.iter().find(|one| one.is_of(volume)))
-}
-
 /// The parent's persistent volume that a PARENT volume leads into, named with the latter's path.
 fn reached_by(parent: &[Placement], volume: &Volume) -> Option<Resource> {
     let path = Path::new(parent_path(volume)?);
@@ -66,8 +62,12 @@ fn reached_by(parent: &[Placement], volume: &Volume) -> Option<Resource> {
 }
 
 /// Redirects the requests for the container's own persistent volumes, and drops those that cannot
-/// be met, which an isolator would refuse.
-pub fn redirect(site: &Site<'_>, parent: &[Placement]) -> Result<Outcome, Error> {
+/// be met, which an isolator would refuse. `is_isolated` says that one provides PARENT volumes.
+pub fn redirect(
+    site: &Site<'_>,
+    parent: &[Placement],
+    is_isolated: bool,
+) -> Result<Outcome, Error> {
     let mut outcome = Outcome {
         volumes: site.container_volumes().to_vec(),
         ..Outcome::default()
@@ -96,14 +96,35 @@ pub fn redirect(site: &Site<'_>, parent: &[Placement]) -> Result<Outcome, Error>
     let mut granted = Vec::new();
     for (resource, held, request) in requests {
         let redirected = settle(grant(site, held, request, &outcome.volumes, &granted))?;
-        outcome.placements.push(Placement {
-            resource: resource.clone(),
-            place: redirected.clone().and(held.place.clone()),
-        });
+        match &redirected {
+            // With an isolator for PARENT volumes, Apache Mesos refuses every absolute path.
+            Err(obstacle) if is_isolated && asked_path(resource).starts_with('/') => {
+                return Err(obstacle.refusal(resource, ""));
+            }
+            Ok(one) if one.container_path.starts_with('/') => {
+                outcome.in_image.push(resource.clone());
+            }
+            Ok(_) | Err(_) => {}
+        }
+
+        let place = redirected.clone().and(held.place.clone());
+        let placement = Placement::new(resource.clone(), place);
+        outcome.placements.push(placement);
         granted.extend(redirected);
     }
     outcome.volumes.extend(granted);
+
+    if is_isolated && !site.mounts {
+        let linked = outcome.volumes.iter();
+        outcome.notes.extend(linked.filter_map(note_if_read_only));
+    }
     Ok(outcome)
+}
+
+/// For a volume that is linked, because a link cannot be read-only.
+fn note_if_read_only(volume: &Volume) -> Option<String> {
+    let is_writable = volume.mode() == Mode::Ro && parent_path(volume).is_some();
+    is_writable.then(|| writable_note(&volume.container_path))
 }
 
 fn grant(
@@ -121,7 +142,7 @@ fn grant(
             Target::Sandbox(path) => site.clear_sandbox(&path).map(|()| path)?,
             Target::Image(path) => {
                 site.check_volumes(&path, others)?;
-                site.clear_image(&path).map(|()| path)?
+                site.prepare_image(&path).map(|()| path)?
             }
         };
     }
@@ -133,8 +154,8 @@ fn grant(
     Ok(request)
 }
 
-/// Links the PARENT volumes, and notes the volumes that stay ignored. Their tasks ran without them
-/// on Apache Mesos, so none is refused. `is_handled` tells those that an isolator provides.
+/// Links the PARENT volumes, and notes the volumes that stay ignored, as they do on Apache Mesos.
+/// `is_handled` tells those that an isolator provides.
 pub fn link(
     site: &Site<'_>,
     parent: &[Placement],
@@ -143,14 +164,14 @@ pub fn link(
 ) -> Result<(), Error> {
     for volume in outcome.volumes.iter().filter(|one| !is_handled(one)) {
         let Err(obstacle) = settle(link_one(site, parent, volume))? else {
+            outcome.notes.extend(note_if_read_only(volume));
             continue;
         };
 
         match reached_by(parent, volume) {
-            Some(resource) => outcome.placements.push(Placement {
-                resource,
-                place: Err(obstacle),
-            }),
+            Some(resource) => outcome
+                .placements
+                .push(Placement::new(resource, Err(obstacle))),
             None => outcome.notes.push(format!(
                 "The volume at '{}' is not mounted: {obstacle}",
                 volume.container_path.escape_debug()
@@ -161,11 +182,10 @@ pub fn link(
 }
 
 fn link_one(site: &Site<'_>, parent: &[Placement], volume: &Volume) -> Result<(), Problem> {
-    let needs_mounts = Obstacle::Impossible("it needs the isolator 'filesystem/linux'".to_owned());
-    let wanted = parent_path(volume).ok_or_else(|| needs_mounts.clone())?;
+    let wanted = parent_path(volume).ok_or(Obstacle::NeedsMounts)?;
     let path = match site.target(&volume.container_path) {
         Ok(Target::Sandbox(path)) => path,
-        Ok(Target::Image(_)) | Err(Obstacle::NoImage) => return Err(needs_mounts.into()),
+        Ok(Target::Image(_)) | Err(Obstacle::NoImage) => return Err(Obstacle::NeedsMounts.into()),
         Err(obstacle) => return Err(obstacle.into()),
     };
 
@@ -229,9 +249,5 @@ pub fn after_restart(site: &Site<'_>, parent: &[Placement]) -> Vec<Placement> {
     let unlinked = unlinked.filter_map(|volume| reached_by(parent, volume));
 
     let missing = dropped.cloned().chain(unlinked);
-    let place = Err(Obstacle::StartedWithout);
-    Vec::from_iter(missing.map(|resource| Placement {
-        resource,
-        place: place.clone(),
-    }))
+    Vec::from_iter(missing.map(|resource| Placement::new(resource, Err(Obstacle::StartedWithout))))
 }

@@ -1,10 +1,15 @@
-//! Why a persistent volume is not mounted. Its task runs all the same, as it does on Apache Mesos.
+//! Why a persistent volume is not mounted, and what its task's owner can do about that.
 
 use std::io;
+use std::path::{Path, PathBuf};
 
+use proto::mesos::Resource;
+
+use super::asked_path;
 use crate::error::{Error, ErrorKind};
+use crate::isolators::filesystem_posix::persistence_id;
 
-/// Completes the warning about the volume.
+/// Completes the warning about the volume, or the refusal of its task.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Obstacle {
     #[error("the path names no directory inside the sandbox or the image")]
@@ -28,8 +33,78 @@ pub(crate) enum Obstacle {
          release before 0.8.0 started it"
     )]
     StartedWithout,
+    #[error("another task arrived with this shared volume at another path")]
+    SharedPath,
+    #[error("it needs the isolator 'filesystem/linux'")]
+    NeedsMounts,
+    /// With the path in the persistent volume that Docker covers.
+    #[error("the image declares a VOLUME there, which Docker mounts over the persistent one")]
+    ImageVolume(PathBuf),
+    #[error("a file or another volume is at that path in the sandbox")]
+    Occupied,
+    #[error("its directory '{}' is missing", .0.display())]
+    NoDirectory(PathBuf),
     #[error("{0}")]
     Impossible(String),
+    /// See [`Problem::Failure`].
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl Obstacle {
+    /// Whether the task fails even if its volume is empty, as it does on Apache Mesos.
+    pub fn always_refuses(&self) -> bool {
+        matches!(
+            self,
+            Self::Occupied | Self::NoDirectory(_) | Self::Failed(_)
+        )
+    }
+
+    /// The directory in the volume that the task would not see. Empty for the whole volume.
+    pub fn hidden_part(&self) -> &Path {
+        match self {
+            Self::ImageVolume(part) => part,
+            _ => Path::new(""),
+        }
+    }
+
+    fn remedy(&self) -> &'static str {
+        match self {
+            Self::Outside | Self::Reserved | Self::OtherVolume | Self::Impossible(_) => {
+                "Give the volume a container_path of its own, with a plain name such as 'data'"
+            }
+            Self::NoImage => "Use a relative container_path, or give the task an image",
+            Self::Files | Self::Occupied => {
+                "Use another container_path, or remove what is there from the sandbox"
+            }
+            Self::AbsoluteForTask => {
+                "Use a relative container_path, or put the volume in the ExecutorInfo"
+            }
+            Self::TaskInDocker => "Put the volume in the ExecutorInfo",
+            Self::OtherUser => {
+                "Run the task as its executor's user, or start the agent with the isolators \
+                 'filesystem/linux' and 'volume/sandbox_path' and with --volume_gid_range"
+            }
+            Self::StartedWithout => "Launch the task on a new executor",
+            Self::SharedPath => "Give these tasks the same container_path, or launch them singly",
+            Self::NeedsMounts => "Use a relative container_path, or add that isolator",
+            Self::ImageVolume(_) => "Mount a persistent volume at exactly that path",
+            Self::NoDirectory(_) => {
+                "Mount the volume's disk or restore the directory, and launch the task again"
+            }
+            Self::Failed(_) => "Remove the cause on the agent, and launch the task again",
+        }
+    }
+
+    /// The error of a launch. `contents` is empty, or says what the volume has.
+    pub fn refusal(&self, volume: &Resource, contents: &str) -> Error {
+        Error::refused(format!(
+            "Persistent volume '{}' {contents}cannot be mounted at '{}': {self}. {}",
+            persistence_id(volume).escape_debug(),
+            asked_path(volume).escape_debug(),
+            self.remedy()
+        ))
+    }
 }
 
 /// The result of examining a path.

@@ -1,11 +1,12 @@
 //! Examines the path at which a container wants a persistent volume. Everything blocks.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
 use guards::Held;
-use linux::mounts;
+use linux::mounts::{self, Mount};
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{Resource, Volume};
 
@@ -57,7 +58,7 @@ pub(crate) fn overlap(one: impl AsRef<Path>, other: impl AsRef<Path>) -> bool {
     one.as_ref().starts_with(&other) || other.as_ref().starts_with(&one)
 }
 
-/// What only Docker can tell: the obstacle for each absolute path that has one.
+/// The obstacle for each absolute path at which Docker cannot mount a volume.
 pub(crate) type DockerObstacles = BTreeMap<String, Obstacle>;
 
 /// A container that is about to get volumes, or has them.
@@ -70,6 +71,10 @@ pub(crate) struct Site<'a> {
     pub mounts: bool,
     /// Set if Docker runs the container.
     pub docker: Option<&'a DockerObstacles>,
+    /// The paths in the sandbox at which the agent had put volumes before this update.
+    pub former_paths: &'a [String],
+    /// Read at its first use.
+    pub mount_table: OnceCell<Vec<Mount>>,
 }
 
 impl Site<'_> {
@@ -105,8 +110,48 @@ impl Site<'_> {
         Ok(sandbox::make_parents(self.sandbox(), Path::new(path))?)
     }
 
-    /// The same for an absolute path in the image.
-    pub(super) fn clear_image(&self, path: &str) -> Result<(), Problem> {
+    /// Fails if the isolator could not put a volume at this plain name.
+    pub(super) fn check_name(&self, name: &str, volume: &Resource) -> Result<(), Problem> {
+        if self.is_available(name, volume)? {
+            return Ok(());
+        }
+
+        // A mount covers any directory, but a link replaces only an empty one.
+        let found = sandbox::hold(self.sandbox())?.find(name);
+        let is_directory = |one: &Held| one.metadata().is_ok_and(|found| found.is_dir());
+        if self.mounts && found.as_ref().is_ok_and(is_directory) {
+            return Ok(());
+        }
+        check_empty(found).map_err(|problem| match problem {
+            Problem::Obstacle(_) => Obstacle::Occupied.into(),
+            failure => failure,
+        })
+    }
+
+    /// Whether `path` has this volume already, or has one that this update takes away.
+    pub(super) fn is_available(&self, path: &str, volume: &Resource) -> io::Result<bool> {
+        Ok(match self.occupant(path, volume)? {
+            Occupant::Volume => true,
+            Occupant::Mount => self.mounts,
+            Occupant::Link => self.former_paths.iter().any(|former| former == path),
+            Occupant::Other | Occupant::Nothing => false,
+        })
+    }
+
+    /// A link would dangle, and Docker would create the directory. Does not read the volume.
+    pub(super) fn check_directory(&self, volume: &Resource) -> Result<(), Obstacle> {
+        let Some(directory) = volume_path(self.work_dir, volume) else {
+            return Ok(());
+        };
+
+        match directory.try_exists() {
+            Ok(false) => Err(Obstacle::NoDirectory(directory)),
+            Ok(true) | Err(_) => Ok(()),
+        }
+    }
+
+    /// Makes the mount point for an absolute path in the image, whatever files that has there.
+    pub(super) fn prepare_image(&self, path: &str) -> Result<(), Problem> {
         self.check_reserved(Path::new(path))?;
         if let Some(obstacles) = self.docker {
             return obstacles
@@ -119,11 +164,9 @@ impl Site<'_> {
         let inside = resolved.strip_prefix(rootfs).unwrap_or(&resolved);
         self.check_reserved(&Path::new("/").join(inside))?;
 
-        // This fails in a read-only image, and would then fail the launch.
-        let image = Held::trusted(rootfs)?;
-        check_empty(image.find(inside))?;
+        // This fails at a file or in a read-only image, and would then fail the launch.
         let _umask = umask::Scope::usual();
-        image.make_directories(inside)?;
+        Held::trusted(rootfs)?.make_directories(inside)?;
         Ok(())
     }
 
@@ -135,16 +178,25 @@ impl Site<'_> {
         Ok(())
     }
 
+    /// As it was before the container got its new volumes.
+    pub fn mount_table(&self) -> io::Result<&[Mount]> {
+        if let Some(table) = self.mount_table.get() {
+            return Ok(table);
+        }
+        let table = mounts::table()?;
+        Ok(self.mount_table.get_or_init(|| table))
+    }
+
     /// What is at `path` in the sandbox. Does not access a mounted volume, which may hang.
     pub(super) fn occupant(&self, path: &str, volume: &Resource) -> io::Result<Occupant> {
-        let table = mounts::table()?;
+        let table = self.mount_table()?;
         let target = self.sandbox().canonicalize()?.join(path);
         let source = volume_path(self.work_dir, volume);
 
-        if mounts::is_mount_point(&table, &target) {
+        if mounts::is_mount_point(table, &target) {
             let real = volume_path(&self.work_dir.canonicalize()?, volume);
             let [here, there] = [Some(target), real]
-                .map(|path| crate::host::open_files::Location::of(&table, &path?));
+                .map(|path| crate::host::open_files::Location::of(table, &path?));
             return Ok(if here == there {
                 Occupant::Volume
             } else {
@@ -159,7 +211,8 @@ impl Site<'_> {
                 Occupant::Volume
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => Occupant::Nothing,
-            Ok(_) | Err(_) => Occupant::Other,
+            Ok(_) => Occupant::Link,
+            Err(_) => Occupant::Other,
         })
     }
 }
@@ -169,6 +222,8 @@ pub(super) enum Occupant {
     Volume,
     /// It may be the volume too, if the root of its disk has a symbolic link.
     Mount,
+    /// To something else.
+    Link,
     Other,
     Nothing,
 }

@@ -29,6 +29,9 @@ impl Scene {
     fn new(name: &str, resources: &[Resource]) -> Scene {
         let root = std::env::temp_dir().join(format!("placement-{name}-{}", std::process::id()));
         fs::create_dir_all(root.join("sandbox")).unwrap();
+        for volume in resources {
+            fs::create_dir_all(crate::volume_path(&root, volume).unwrap()).unwrap();
+        }
         let config = ContainerConfig {
             directory: root.join("sandbox").to_string_lossy().into_owned(),
             resources: resources.to_vec(),
@@ -44,6 +47,8 @@ impl Scene {
             mapped: Path::new(MAPPED),
             mounts: false,
             docker: None,
+            former_paths: &[],
+            mount_table: Default::default(),
         }
     }
 
@@ -117,25 +122,28 @@ fn a_volume_hides_no_file_and_no_other_volume() {
 }
 
 #[test]
-fn an_absolute_path_must_be_free_in_the_image_and_last_as_long_as_the_container() {
+fn an_absolute_path_covers_the_images_files_and_must_last_as_long_as_the_container() {
     let paths = [
         ("free", "/var/lib/db"),
         ("above", "/var/lib"),
         ("filled", "/etc"),
         ("system", "/link/x"),
         ("sandbox", "/mnt"),
+        ("file", "/bin"),
         ("task", "/srv"),
     ];
     let volumes = paths.map(|(id, path)| volume(id, path));
     let mut scene = Scene::new("image", &volumes);
     scene.add_file("image/etc/passwd");
+    scene.add_file("image/bin");
     std::os::unix::fs::symlink("/proc", scene.root.join("image/link")).unwrap();
     scene.config.rootfs = Some(scene.root.join("image").to_string_lossy().into_owned());
-    let placed = executor::at_launch(&scene.site(), &volumes[5..]).unwrap();
+    let placed = executor::at_launch(&scene.site(), &volumes[6..]).unwrap();
 
     assert_eq!(place_of(&placed, "free"), Ok(".persistent-volume-free"));
     assert_eq!(place_of(&placed, "above"), Err(&Obstacle::OtherVolume));
-    assert_eq!(place_of(&placed, "filled"), Err(&Obstacle::Files));
+    assert_eq!(place_of(&placed, "filled"), Ok(".persistent-volume-filled"));
+    assert!(place_of(&placed, "file").is_err());
     assert_eq!(place_of(&placed, "system"), Err(&Obstacle::Reserved));
     assert_eq!(place_of(&placed, "sandbox"), Err(&Obstacle::Reserved));
     assert_eq!(place_of(&placed, "task"), Err(&Obstacle::AbsoluteForTask));
@@ -170,4 +178,74 @@ fn after_a_restart_a_task_has_only_the_volumes_that_it_was_started_with() {
 
     let later = executor::at_update(&scene.site(), placed, &volumes).unwrap();
     assert_eq!(place_of(&later, "late"), Err(&Obstacle::StartedWithout));
+}
+
+#[test]
+fn what_would_fail_an_update_only_keeps_the_tasks_volume_out() {
+    let paths = [
+        ("first", "data"),
+        ("twin", "data"),
+        ("filled", "filled"),
+        ("lost", "lost"),
+    ];
+    let volumes = paths.map(|(id, path)| volume(id, path));
+    let scene = Scene::new("update", &volumes[..3]);
+    scene.add_file("sandbox/filled/file");
+    let placed = executor::at_update(&scene.site(), Vec::new(), &volumes).unwrap();
+
+    assert_eq!(place_of(&placed, "first"), Ok("data"));
+    assert_eq!(place_of(&placed, "twin"), Err(&Obstacle::Occupied));
+    assert_eq!(place_of(&placed, "filled"), Err(&Obstacle::Occupied));
+    let lost = place_of(&placed, "lost");
+    assert!(matches!(lost, Err(Obstacle::NoDirectory(path)) if !path.exists()));
+}
+
+#[test]
+fn a_volume_can_take_the_path_of_one_that_the_same_update_removes() {
+    let next = [volume("next", "data")];
+    let scene = Scene::new("successor", &next);
+    std::os::unix::fs::symlink("/earlier", scene.root.join("sandbox/data")).unwrap();
+
+    let placed = executor::at_update(&scene.site(), Vec::new(), &next).unwrap();
+    assert_eq!(place_of(&placed, "next"), Err(&Obstacle::Occupied));
+
+    let site = Site {
+        former_paths: &["data".to_owned()],
+        ..scene.site()
+    };
+    let placed = executor::at_update(&site, Vec::new(), &next).unwrap();
+    assert_eq!(place_of(&placed, "next"), Ok("data"));
+}
+
+#[test]
+fn an_admission_survives_an_update_in_progress_and_a_refusal_leaves_nothing() {
+    let (refused, other_path) = ([volume("shared", "/a")], [volume("shared", "b")]);
+    let scene = Scene::new("pending", &refused);
+    let placed = executor::at_update(&scene.site(), Vec::new(), &refused).unwrap();
+    assert!(executor::kept(placed.clone(), &other_path, false).is_empty());
+
+    let placements = Placements::default();
+    placements.set(placed.clone());
+    let unplaced = placements.of_task(&other_path[0], false).unwrap();
+    assert_eq!(unplaced.place, Err(Obstacle::SharedPath));
+
+    placements.set_admitted(&refused[0]);
+    placements.set(placed);
+    assert!(!placements.of_task(&refused[0], false).unwrap().is_pending);
+}
+
+#[test]
+fn only_files_outside_lost_and_found_are_data() {
+    let scene = Scene::new("contents", &[]);
+    let volume = scene.root.join("volume");
+    let has_files = |part: &str| contents::has_files(&volume, Path::new(part)).ok();
+    assert_eq!([has_files(""), has_files("db")], [None, None]);
+
+    scene.add_file("volume/lost+found/#12");
+    fs::create_dir_all(volume.join("db/empty")).unwrap();
+    assert_eq!(["", "db", "other"].map(has_files), [Some(false); 3]);
+
+    scene.add_file("volume/db/lost+found/.keep");
+    let found = ["", "db", "db/empty"].map(has_files);
+    assert_eq!(found, [true, true, false].map(Some));
 }
