@@ -14,6 +14,7 @@
 
 mod command_modules;
 mod executor_socket;
+mod faults;
 pub mod flags;
 pub mod hidden_data;
 pub mod hooks;

@@ -29,7 +29,7 @@ use crate::hidden_data::Monitor;
 use crate::hooks::HookCalls;
 use crate::old_sandboxes::OldSandboxes;
 use crate::recovery::HistoryReader;
-use crate::storage::{Owner, Storage};
+use crate::storage::{Health, Owner, Storage};
 use crate::strays::{self, Strays};
 use crate::streams::Streams;
 
@@ -118,6 +118,8 @@ pub struct Parts {
     pub work_dir: String,
     /// Notices if that directory is replaced.
     pub owner: Arc<Owner>,
+    /// Notices if writes fail or hang.
+    pub health: Health,
     /// Who leads.
     pub detector: MasterDetector,
     /// Whom the master is told that this agent belongs to.
@@ -179,7 +181,7 @@ impl Shell {
         let own_inputs = inputs.downgrade();
         let handle = Handle { inputs, state, ids: Arc::new(AtomicU64::new(1)) };
         let recovered: &[_] = if let Event::Recovered(state) = &parts.first { &state.resources } else { &[] };
-        let storage = Storage::start(&parts.work_dir, &parts.owner, recovered, answered.clone())?;
+        let storage = Storage::start(&parts.work_dir, &parts.owner, &parts.health, recovered, answered.clone())?;
         // The channel was made just now.
         let _ = answered.send(parts.first);
         let shell = Self {

@@ -10,6 +10,7 @@
 //! Upstream: `src/slave/state.hpp`, `src/slave/paths.cpp`, `Slave::checkpointResourceState`.
 
 mod error;
+mod health;
 mod lane;
 mod owner;
 mod providers;
@@ -34,6 +35,7 @@ use tokio::sync::oneshot;
 
 use crate::strays;
 use error::{at, without_errno};
+pub use health::{Health, Observer};
 use lane::{Order, WorkDirectory, serve};
 pub use owner::Owner;
 pub(crate) use providers::{directory as providers_directory, read as read_providers, write as write_providers};
@@ -55,19 +57,20 @@ impl Storage {
     pub fn start(
         work_dir: &str,
         owner: &Arc<Owner>,
+        health: &Health,
         recovered: &[mesos::Resource],
         done: UnboundedSender<Event>,
     ) -> io::Result<Self> {
         let meta = paths::meta(work_dir);
         let place = if Path::new(&meta).exists() { &meta } else { work_dir };
         let reserve = Arc::new(Reserve::new(Path::new(place), RESERVE));
-        let start = |name: &str| {
+        let start = |name: &str, observer: &Observer| {
             let (orders, inbox) = mpsc::channel();
-            let writer = Writer::new(work_dir, Arc::clone(owner), recovered);
+            let writer = Writer::new(work_dir, Arc::clone(owner), observer.clone(), recovered);
             let (disk, done) = (WorkDirectory { writer, reserve: Arc::clone(&reserve) }, done.clone());
             std::thread::Builder::new().name(name.to_owned()).spawn(move || serve(&inbox, disk, &done)).map(|_| orders)
         };
-        Ok(Self { orders: start("checkpoints")?, resources: start("resources")? })
+        Ok(Self { orders: start("checkpoints", &health.checkpoints)?, resources: start("resources", &health.resources)? })
     }
 
     /// Makes writes durable, in order.
@@ -99,6 +102,7 @@ struct Writer {
     work_dir: String,
     meta: String,
     owner: Arc<Owner>,
+    observer: Observer,
     /// The agent's checkpointed resources, as it recovered or last wrote them.
     resources: RefCell<Vec<mesos::Resource>>,
 }
@@ -179,11 +183,12 @@ fn downgrade(list: &mut [mesos::Resource]) {
 }
 
 impl Writer {
-    fn new(work_dir: &str, owner: Arc<Owner>, recovered: &[mesos::Resource]) -> Self {
+    fn new(work_dir: &str, owner: Arc<Owner>, observer: Observer, recovered: &[mesos::Resource]) -> Self {
         Self {
             work_dir: work_dir.to_owned(),
             meta: paths::meta(work_dir),
             owner,
+            observer,
             resources: RefCell::new(recovered.to_vec()),
         }
     }
@@ -268,7 +273,7 @@ impl Writer {
             }
             Write::Resources { resources, operations } => {
                 let mut previous = self.resources.borrow_mut();
-                resources::write(Path::new(&self.work_dir), Path::new(&self.meta), &previous, resources, operations)?;
+                resources::write(Path::new(&self.work_dir), Path::new(&self.meta), &previous, resources, operations, &self.observer)?;
                 previous.clone_from(resources);
                 Ok(())
             }

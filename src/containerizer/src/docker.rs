@@ -9,6 +9,7 @@
 //!
 //! Upstream: `src/slave/containerizer/docker.cpp`.
 
+mod availability;
 pub(crate) mod cli;
 pub(crate) mod cni;
 pub(crate) mod end;
@@ -28,6 +29,7 @@ mod volumes;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+pub use availability::Unavailable;
 pub use docker::Docker;
 pub use ended::EndedContainers;
 use proto::mesos::Parameter;

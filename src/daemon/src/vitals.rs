@@ -4,6 +4,7 @@
 //! a known master, and there to a process with a random name. Apache Mesos has no such process and drops the request.
 
 mod disks;
+mod faults;
 mod outages;
 
 use std::collections::BTreeMap;
@@ -14,6 +15,7 @@ use libprocess::{Address, Event, Node, SpawnError, Upid};
 use serde::{Deserialize, Serialize};
 
 pub use disks::{Directory, OtherDisk};
+pub use faults::{DockerOutage, Fault, Faults, FormerId};
 pub use outages::Outages;
 
 pub const PROCESS: &str = "vitals";
@@ -29,12 +31,16 @@ pub const ASKER: &str = "doctor-";
 pub struct Vitals {
     /// The Git revision.
     pub build: Option<String>,
+    /// Such as `0.9.0`. Absent before that release.
+    pub release: Option<String>,
     /// In seconds since 1970.
     pub certificate_expiry: Option<i64>,
     /// The file system of the work directory.
     pub disk: Option<Disk>,
     /// The ID whose checkpoints an agent's work directory has, if that is not the agent's own.
     pub other_agent_id: Option<String>,
+    /// Whether those two are absent because the file system did not respond.
+    pub work_dir_timed_out: bool,
     /// What the daemon wants measured for `other_disks`.
     #[serde(skip)]
     pub directories: Vec<Directory>,
@@ -70,6 +76,7 @@ pub struct Vitals {
     pub unmounted_volumes: Option<Vec<UnmountedVolume>>,
     /// How many sandboxes an agent keeps for lack of `--gc_untracked_sandboxes`.
     pub untracked_sandboxes: usize,
+    pub faults: Faults,
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -144,18 +151,18 @@ impl Disk {
 }
 
 /// Answers requests. `for_master` returns the daemon's own part of the reply, or `None` if the address is not a master's.
-/// `examine` adds what the daemon must read from its work directory, and may block.
+/// `other_agent_id` reads that field from the work directory, and may block.
 pub fn serve(
     node: &Node,
     work_dir: Option<PathBuf>,
     for_master: impl Fn(Address) -> Option<Vitals> + Send + 'static,
-    examine: impl Fn(&mut Vitals) + Clone + Send + 'static,
+    other_agent_id: impl Fn() -> Option<String> + Clone + Send + 'static,
 ) -> Result<(), SpawnError> {
     let (mut mailbox, node) = (node.spawn_process(PROCESS)?, node.clone());
     tokio::spawn(async move {
-        // A hung disk must neither fill the mailbox nor use up threads.
+        // A hung disk must not let requests pile up.
         let slots = std::sync::Arc::new(tokio::sync::Semaphore::new(8));
-        let meter = disks::Meter::default();
+        let meters = disks::Meters::default();
         while let Some(event) = mailbox.recv().await {
             let Event::Message(message) = event else {
                 continue;
@@ -178,21 +185,10 @@ pub fn serve(
                 continue;
             };
             let (node, work_dir) = (node.clone(), work_dir.clone());
-            let (meter, examine) = (meter.clone(), examine.clone());
+            let (meters, other_agent_id) = (meters.clone(), other_agent_id.clone());
             tokio::spawn(async move {
-                let directories = std::mem::take(&mut vitals.directories);
-                match meter.measure(directories, work_dir.clone()).await {
-                    Some(disks) => vitals.other_disks = disks,
-                    None => vitals.disks_timed_out = true,
-                }
-                let measured = tokio::task::spawn_blocking(move || {
-                    vitals.disk = work_dir.as_deref().and_then(Disk::of);
-                    examine(&mut vitals);
-                    vitals
-                });
-                let Ok(mut vitals) = measured.await else {
-                    return;
-                };
+                meters.measure(&mut vitals, work_dir, other_agent_id).await;
+                vitals.release = Some(logging::version::RELEASE.to_owned());
                 vitals.build = crate::build_version().git_sha;
                 vitals.certificate_expiry = node.certificate_expiry();
                 vitals.time = Some(time());

@@ -9,6 +9,7 @@ mod contact;
 mod countdowns;
 mod disks;
 mod evidence;
+mod faults;
 mod history;
 mod hosts;
 mod limits;
@@ -146,7 +147,7 @@ impl Doctor {
         });
         let answering = doctor.clone();
         let for_master = move |asker| answering.vitals_for(asker);
-        daemon::vitals::serve(node, work_dir, for_master, |_| {})?;
+        daemon::vitals::serve(node, work_dir, for_master, || None)?;
         metrics::install(metrics, &doctor);
         tokio::spawn(doctor.clone().copy_hostnames());
         // The history has status messages only if every reader of the report may see them.
@@ -253,7 +254,7 @@ impl Doctor {
         let silent: Vec<_> = expected
             .filter(|address| !vitals.contains_key(address))
             .collect();
-        let silences = silence::examine(silent).await;
+        let silences = silence::examine(silent, &sandbox_data::doubtful_agents(&state)).await;
         if let Some(leader) = self.leader.borrow().as_deref().and_then(master_address) {
             self.inherit(&vitals, leader);
         }

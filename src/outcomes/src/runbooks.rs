@@ -2,6 +2,7 @@
 
 /// The ID of a finding, and the name of its runbook.
 const RUNBOOKS: &[(&str, &str)] = &[
+    ("agent_id_changed", "agent-lost"),
     ("agents_flapping", "agent-lost"),
     ("agents_refused", "agent-refused"),
     ("agents_unresponsive", "agent-lost"),
@@ -11,9 +12,11 @@ const RUNBOOKS: &[(&str, &str)] = &[
     ("containers_stuck", "task-stuck"),
     ("crash_loop", "task-fails"),
     ("credentials_without_secret", "empty-password"),
+    ("data_disk_failing", "disk-full"),
     ("dead_agents", "agent-lost"),
     ("disk_filling", "disk-full"),
     ("disk_read_only", "disk-full"),
+    ("docker_down", "task-stuck"),
     ("drains_overdue", "kill-stuck"),
     ("frameworks_disconnected", "scheduler-disconnected"),
     ("frameworks_flapping", "scheduler-disconnected"),
@@ -44,6 +47,7 @@ const RUNBOOKS: &[(&str, &str)] = &[
     ("updates_unacknowledged", "kill-stuck"),
     ("version_skew", "version-skew"),
     ("volumes_hidden", "volume-data"),
+    ("volumes_undeleted", "disk-full"),
     ("volumes_unmounted", "volume-data"),
     ("volumes_unusable", "reservations-unused"),
     ("work_dir_replaced", "disk-full"),

@@ -25,7 +25,7 @@ use crate::shell::{Handle, PROCESS_ID};
 use crate::storage::Owner;
 use crate::strays::Strays;
 use crate::vitals::Reporter;
-use crate::{image_gc, metrics, oversubscription, series};
+use crate::{faults, image_gc, metrics, oversubscription, series};
 
 /// When the start began.
 #[derive(Clone, Copy)]
@@ -91,6 +91,7 @@ pub(super) struct Services<'a> {
     pub dropped_fields: daemon::DroppedFields,
     pub hidden_data: Arc<Monitor>,
     pub strays: Arc<Strays>,
+    pub faults: faults::Monitor,
     pub http_credentials: Passwords,
 }
 
@@ -147,13 +148,18 @@ impl Services<'_> {
             Arc::clone(&self.strays),
             self.http_credentials.clone(),
         );
-        let owner = Arc::clone(&self.owner);
+        let (owner, faults) = (Arc::clone(&self.owner), self.faults.clone());
         daemon::vitals::serve(
             self.node,
             Some(self.work_dir.clone().into()),
-            move |asker| reporter.reply_to(asker),
-            move |vitals| vitals.other_agent_id = owner.check().err().map(|other| other.found),
+            move |asker| {
+                let mut vitals = reporter.reply_to(asker)?;
+                vitals.faults = faults.current();
+                Some(vitals)
+            },
+            move || owner.check().err().map(|other| other.found),
         )?;
+        self.faults.install(&all);
         metrics::install(
             &all,
             self.handle,

@@ -18,11 +18,12 @@ use zookeeper::MasterDetector;
 
 use super::StartError;
 use super::services::{Began, Pulls, Services};
+use crate::faults::{self, Predecessor};
 use crate::flags::AgentFlags;
 use crate::hidden_data::{Monitor, Places};
 use crate::plan::{CorePlan, Plan, SecurityPlan, kernel};
 use crate::shell::{Handle, PROCESS_ID, Parts, Shell};
-use crate::storage::Owner;
+use crate::storage::{Health, Owner};
 use crate::{
     executor_socket, hooks, http, intake, launcher_dir, recovery, reload, strays, work_dir_lock,
 };
@@ -106,6 +107,7 @@ async fn run_phases(
 
     let pulls = Pulls::of(&containers);
     let places = Places::of(&containers);
+    let docker = containers.docker.clone();
     let (containerizer, notices, csi) = create_containerizer(containers, &config)?;
     let hidden_data = Monitor::start(places);
     let files = daemon::files(
@@ -114,7 +116,9 @@ async fn run_phases(
         log.file.as_deref().map(|path| (path, "/slave/log")),
         &access.authorizer,
     );
-    let first = recover(&config, flags).await?;
+    let health = Health::default();
+    let first = recover(&config, flags, health.clone()).await?;
+    let predecessor = Predecessor::of(&first);
     let mailbox = node.spawn_process(PROCESS_ID)?;
     node.watch_executors(PROCESS_ID);
     let (shell, handle) = Shell::new(Parts {
@@ -128,6 +132,7 @@ async fn run_phases(
         authorizer: access.authorizer.clone(),
         work_dir: core.work_dir.clone(),
         owner: Arc::clone(&owner),
+        health: health.clone(),
         detector,
         credential: access.credential,
         executor_key: access.executor_key,
@@ -156,6 +161,7 @@ async fn run_phases(
         dropped_fields,
         hidden_data,
         strays: Arc::clone(&shell.strays),
+        faults: faults::Monitor::start(&handle, health, docker, predecessor),
         http_credentials,
     };
     services.start(modules, pulls, csi, files, socket)?;
@@ -308,9 +314,11 @@ fn create_containerizer(
 }
 
 /// Reads the checkpoints. The result is the core's first event.
-async fn recover(config: &Config, flags: &AgentFlags) -> Result<Event, StartError> {
+async fn recover(config: &Config, flags: &AgentFlags, health: Health) -> Result<Event, StartError> {
     let (own, runtime_dir) = (config.clone(), flags.directories.runtime_dir.clone());
-    match tokio::task::spawn_blocking(move || recovery::recover(&own, runtime_dir.as_ref())).await {
+    let reading =
+        tokio::task::spawn_blocking(move || recovery::recover(&own, runtime_dir.as_ref(), &health));
+    match reading.await {
         Ok(Ok(state)) => {
             launcher_dir::check(config.launcher_dir.as_ref(), recovery::tasks_run(&state))
                 .map_err(StartError::LauncherDir)?;

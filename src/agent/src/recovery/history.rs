@@ -94,6 +94,7 @@ impl HistoryReader {
             strict: self.strict,
             repairs: true,
             errors: 0,
+            observer: crate::storage::Observer::default(),
         };
         let frameworks = requests
             .into_iter()

@@ -19,6 +19,8 @@ pub(super) struct Reader {
     /// Whether what is damaged, or what a crash left half done, is put in order.
     pub repairs: bool,
     pub errors: u64,
+    /// Learns of the volumes that a repair fails to create or delete.
+    pub observer: storage::Observer,
 }
 
 /// What a path holds.

@@ -132,7 +132,8 @@ pub(super) fn read(
     let state = target.unwrap_or_else(|| current.clone());
     if outdated {
         reader.repair(&files.state, || {
-            change_resources(&reader.work_dir, &files, &current.resources, &state)
+            let (work_dir, observer) = (&reader.work_dir, &reader.observer);
+            change_resources(work_dir, &files, &current.resources, &state, observer)
         });
     }
     Ok(state)

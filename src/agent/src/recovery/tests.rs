@@ -4,7 +4,7 @@ use std::process::Command;
 pub(crate) fn recover(work_dir: &str, strict: bool) -> Result<RecoveredState, String> {
     let mut config = Config::new(agent_core::ids::Pid::new(""), mesos::SlaveInfo::default(), work_dir, [0; 32]);
     config.strict = strict;
-    super::recover(&config, &Path::new(work_dir).join("run"))
+    super::recover(&config, &Path::new(work_dir).join("run"), &storage::Health::default())
 }
 
 fn unpack(archive: &str, name: &str) -> PathBuf {

@@ -11,6 +11,7 @@ use state_store::Reserve;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::Writer;
+use super::health::Access;
 
 /// What the thread is asked to do.
 pub(super) enum Order {
@@ -26,14 +27,25 @@ pub(super) struct WorkDirectory {
 
 impl Disk for WorkDirectory {
     fn write(&mut self, write: &Write) -> Result<(), WriteError> {
-        self.writer.write(write)
+        self.writer.observer.begin(Access::WorkDirectory);
+        let result = self.writer.write(write);
+
+        // A launch can fail for its own reasons, such as an unknown user, and its status says so.
+        if let Err(error) = &result
+            && !write.belongs_to_launch()
+        {
+            self.writer.observer.write_failed(error);
+        }
+        result
     }
 
     fn draw_reserve(&mut self) -> bool {
+        self.writer.observer.begin(Access::WorkDirectory);
         self.reserve.draw()
     }
 
     fn refill_reserve(&mut self) -> bool {
+        self.writer.observer.begin(Access::WorkDirectory);
         self.reserve.refill()
     }
 }
@@ -50,6 +62,11 @@ pub(super) fn serve(
     // Postpones the next retry, so that slow retries cannot starve new orders.
     let mut retry_took = 0;
     loop {
+        disk.writer.observer.idle();
+        if queue.next_retry().is_none() {
+            disk.writer.observer.all_written();
+        }
+
         let order = match queue
             .next_retry()
             .map(|at| (at.0 + retry_took).saturating_sub(now().0))
@@ -61,6 +78,7 @@ pub(super) fn serve(
         let outcomes = match order {
             Ok(Order::Store(ticket, writes)) => queue.store(now(), ticket, writes, &mut disk),
             Ok(Order::Then(work)) => {
+                disk.writer.observer.begin(Access::WorkDirectory);
                 work();
                 continue;
             }

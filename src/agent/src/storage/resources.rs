@@ -13,12 +13,13 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
-use agent_core::write_queue::WriteError;
+use agent_core::write_queue::{WriteError, WriteErrorKind};
 use containerizer::{checkpoint, volume_path};
 use proto::mesos::internal::slave::ResourceState;
 use proto::mesos::{Operation, Resource};
 
 use super::error::failed;
+use super::health::{Access, Observer};
 use super::{copy_of, save_synced, sync_names};
 
 /// Where they are kept. The old files are for agents before 1.8, and have no operations.
@@ -51,6 +52,7 @@ pub fn write(
     previous: &[Resource],
     resources: &[Resource],
     operations: &[Operation],
+    observer: &Observer,
 ) -> Result<(), WriteError> {
     let files = Files::new(meta);
     let mut stored = match read(&files.state)? {
@@ -65,7 +67,7 @@ pub fn write(
     if let Checkpoint::Sound(target) = read(&files.target)? {
         let live = &paths(work_dir, &target.resources) | &had;
         let undeleted = except(work_dir, &stored.resources, &live);
-        wipe_reused(work_dir, &undeleted, &wanted)?;
+        wipe_reused(work_dir, &undeleted, &wanted, observer)?;
         destroyed.extend(undeleted);
     }
 
@@ -74,7 +76,7 @@ pub fn write(
     let before = [stored.resources, unlisted].concat();
 
     let state = ResourceState { operations: operations.to_vec(), resources: resources.to_vec() };
-    change(work_dir, &files, &before, &state)
+    change(work_dir, &files, &before, &state, observer)
 }
 
 enum Checkpoint {
@@ -105,9 +107,9 @@ fn read(path: &Path) -> Result<Checkpoint, WriteError> {
 }
 
 /// A new volume must not get the data of a destroyed one whose deletion has failed.
-fn wipe_reused(work_dir: &Path, undeleted: &[Resource], wanted: &HashSet<PathBuf>) -> Result<(), WriteError> {
+fn wipe_reused(work_dir: &Path, undeleted: &[Resource], wanted: &HashSet<PathBuf>, observer: &Observer) -> Result<(), WriteError> {
     let mut reused = volumes(work_dir, undeleted).filter(|(path, _)| wanted.contains(path));
-    reused.try_for_each(|(path, volume)| wipe(&path, volume).and_then(|()| create(work_dir, &path)))
+    reused.try_for_each(|(path, volume)| wipe(&path, volume, observer).and_then(|()| create(work_dir, &path, volume, observer)))
 }
 
 /// Takes the volumes that are not `known` out of the checkpoint, and leaves their files.
@@ -144,20 +146,28 @@ fn save_old(path: &Path, resources: &[Resource], what: &str) -> Result<(), Write
 }
 
 /// Makes files and volumes what `state` says, which deletes the other volumes of `before`. May be repeated after a failure at any step.
-pub fn change(work_dir: &Path, files: &Files, before: &[Resource], state: &ResourceState) -> Result<(), WriteError> {
-    save_synced(&files.target, state)?;
+pub fn change(work_dir: &Path, files: &Files, before: &[Resource], state: &ResourceState, observer: &Observer) -> Result<(), WriteError> {
+    save_state(&files.target, state, observer)?;
     save_old(&files.old_target, &state.resources, "checkpoint resources target")?;
-    let undeleted = sync_volumes(work_dir, before, &state.resources)?;
+    let undeleted = sync_volumes(work_dir, before, &state.resources, observer)?;
     if !undeleted.is_empty() {
         let mut state = state.clone();
         state.resources.extend(undeleted);
-        save_synced(&files.copy, &state)?;
-        save_synced(&files.state, &state)?;
+        save_state(&files.copy, &state, observer)?;
+        save_state(&files.state, &state, observer)?;
         return sync_names(&files.state, work_dir);
     }
-    save_synced(&files.copy, state)?;
+    save_state(&files.copy, state, observer)?;
     commit(files)?;
     sync_names(&files.state, work_dir)
+}
+
+/// Each file counts as progress, so that the syncs of a slow disk do not add up to a hang.
+fn save_state(path: &Path, state: &ResourceState, observer: &Observer) -> Result<(), WriteError> {
+    observer.begin(Access::WorkDirectory);
+    save_synced(path, state)?;
+    observer.begin(Access::WorkDirectory);
+    Ok(())
 }
 
 fn commit(files: &Files) -> Result<(), WriteError> {
@@ -198,25 +208,47 @@ fn is_mount(volume: &Resource) -> bool {
     source.is_some_and(|source| source.r#type() == proto::mesos::resource::disk_info::source::Type::Mount)
 }
 
+/// Whether a volume is on a PATH or MOUNT disk.
+fn has_disk(volume: &Resource) -> bool {
+    volume.disk.as_ref().is_some_and(|disk| disk.source.is_some())
+}
+
 /// Returns the volumes that could not be deleted.
-fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource]) -> Result<Vec<Resource>, WriteError> {
+fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource], observer: &Observer) -> Result<Vec<Resource>, WriteError> {
     // Unchanged volumes on other disks are not accessed: one that hangs would block every operation.
-    let has_disk = |volume: &Resource| volume.disk.as_ref().is_some_and(|disk| disk.source.is_some());
     let unchanged: HashSet<PathBuf> = volumes(work_dir, before).filter_map(|(path, volume)| has_disk(volume).then_some(path)).collect();
-    volumes(work_dir, now).filter(|(path, _)| !unchanged.contains(path)).try_for_each(|(path, _)| create(work_dir, &path))?;
+    volumes(work_dir, now).filter(|(path, _)| !unchanged.contains(path)).try_for_each(|(path, volume)| create(work_dir, &path, volume, observer))?;
+    observer.volumes_created();
     let kept: Vec<PathBuf> = volumes(work_dir, now).map(|(path, _)| path).collect();
     let mut undeleted = Vec::new();
     // A MOUNT disk may have become a PATH disk with volumes since its deletion failed.
     for (path, volume) in volumes(work_dir, before).filter(|(path, _)| !kept.iter().any(|kept| kept.starts_with(path))) {
-        if let Err(error) = wipe(&path, volume) {
+        if let Err(error) = wipe(&path, volume, observer) {
             tracing::error!("{error}. The agent tries again at its next operation or start");
             undeleted.push(volume.clone());
         }
     }
+    let remaining = paths(work_dir, &undeleted);
+    observer.retain_undeleted(|path| remaining.contains(path));
     Ok(undeleted)
 }
 
-fn create(work_dir: &Path, path: &Path) -> Result<(), WriteError> {
+fn create(work_dir: &Path, path: &Path, volume: &Resource, observer: &Observer) -> Result<(), WriteError> {
+    if !has_disk(volume) {
+        observer.begin(Access::WorkDirectory);
+        return make_directory(work_dir, path);
+    }
+
+    observer.begin(Access::DataDisk(path.to_owned()));
+    // The reserve of the work directory makes no room on a data disk.
+    make_directory(work_dir, path)
+        .map_err(|error| WriteError { kind: WriteErrorKind::Other, ..error })
+        .inspect_err(|error| observer.data_disk_failed(error))?;
+    observer.begin(Access::WorkDirectory);
+    Ok(())
+}
+
+fn make_directory(work_dir: &Path, path: &Path) -> Result<(), WriteError> {
     if path.is_dir() {
         return Ok(());
     }
@@ -228,8 +260,11 @@ fn create(work_dir: &Path, path: &Path) -> Result<(), WriteError> {
     sync_names(path, work_dir)
 }
 
-fn wipe(path: &Path, volume: &Resource) -> Result<(), WriteError> {
+fn wipe(path: &Path, volume: &Resource, observer: &Observer) -> Result<(), WriteError> {
     tracing::info!("Deleting persistent volume at '{}'", path.display());
+    observer.begin(Access::Deletion);
     let wiped = if is_mount(volume) { containerizer::empty_directory(path) } else { containerizer::remove_directory(path) };
-    wiped.map_err(|error| failed(&format!("remove the persistent volume at '{}'", path.display()), &error))
+    wiped
+        .map_err(|error| failed(&format!("remove the persistent volume at '{}'", path.display()), &error))
+        .inspect_err(|error| observer.deletion_failed(path, error))
 }

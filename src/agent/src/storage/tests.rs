@@ -15,7 +15,7 @@ fn writer(name: &str) -> Writer {
 /// The writer of an agent that starts in this directory.
 fn restarted(work_dir: &str) -> Writer {
     let owner = Arc::new(Owner::read(work_dir));
-    Writer::new(work_dir, owner, &recover(work_dir, true).unwrap().resources)
+    Writer::new(work_dir, owner, Observer::default(), &recover(work_dir, true).unwrap().resources)
 }
 
 fn a_run() -> RunPath {
@@ -207,7 +207,7 @@ fn a_volume_that_cannot_be_deleted_holds_back_only_its_own_reuse() {
 async fn whoever_waits_finds_all_that_was_ordered() {
     let writer = writer("finished");
     let (answered, _answers) = tokio::sync::mpsc::unbounded_channel();
-    let storage = Storage::start(&writer.work_dir, &writer.owner, &[], answered).unwrap();
+    let storage = Storage::start(&writer.work_dir, &writer.owner, &Health::default(), &[], answered).unwrap();
     let (go_on, held) = mpsc::channel();
     storage.then(move || { let _ = held.recv(); });
     storage.store(Ticket(1), vec![Write::HttpMarker { run: a_run() }]);

@@ -1,7 +1,8 @@
 //! Findings about the file systems of all daemons.
 
-use daemon::vitals::{Directory, Disk};
+use daemon::vitals::{Directory, Disk, Vitals};
 
+use super::faults::describe;
 use super::machines::{Daemon, some_names};
 use super::report::Report;
 use super::report::Severity::{Critical, Warning};
@@ -12,15 +13,30 @@ const CRITICAL_PERCENT: f64 = 98.0;
 /// Paths are only for a reader who `sees_all`.
 pub(super) fn check(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
     replaced_work_dirs(report, daemons);
-    read_only_disks(report, daemons);
+    read_only_disks(report, daemons, sees_all);
     filling_disks(report, daemons, sees_all);
+
+    add_timeouts(report, daemons, "The work directory", |vitals| {
+        vitals.work_dir_timed_out
+    });
+    add_timeouts(report, daemons, "Disks for volumes and images", |vitals| {
+        vitals.disks_timed_out
+    });
+}
+
+fn add_timeouts(
+    report: &mut Report,
+    daemons: &[Daemon<'_>],
+    what: &str,
+    has_timed_out: fn(&Vitals) -> bool,
+) {
     let timed_out = daemons
         .iter()
-        .filter(|daemon| daemon.vitals.is_some_and(|vitals| vitals.disks_timed_out));
+        .filter(|daemon| daemon.vitals.is_some_and(has_timed_out));
     let timed_out: Vec<_> = timed_out.collect();
     if !timed_out.is_empty() {
         report.not_checked.push(format!(
-            "Disks for volumes and images of {}: a file system did not respond.",
+            "{what} of {}: a file system did not respond.",
             some_names(&timed_out)
         ));
     }
@@ -97,19 +113,32 @@ fn replaced_work_dirs(report: &mut Report, daemons: &[Daemon<'_>]) {
     );
 }
 
-fn read_only_disks(report: &mut Report, daemons: &[Daemon<'_>]) {
-    let stuck = daemons.iter().filter(|daemon| {
-        daemon
-            .vitals
-            .and_then(|vitals| vitals.disk)
-            .is_some_and(|disk| disk.read_only)
-    });
+/// The flag alone is not enough: XFS does not set it after an error, nor does ext4 since Linux 6.12.
+fn why_unwritable(vitals: &Vitals, sees_all: bool) -> Option<String> {
+    // An agent refuses to write to a replaced directory, which has its own finding and remedy.
+    let fault = vitals.faults.work_dir.as_ref();
+    let fault = fault.filter(|fault| fault.is_hang || vitals.other_agent_id.is_none());
+    let writes = fault.map(|fault| describe("writing to its --work_dir", fault, sees_all));
+
+    let flag = "the file system of its --work_dir is read-only";
+    match (vitals.disk.is_some_and(|disk| disk.read_only), writes) {
+        (true, Some(writes)) => Some(format!("{flag}, and {writes}")),
+        (true, None) => Some(flag.to_owned()),
+        (false, writes) => writes,
+    }
+}
+
+fn read_only_disks(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
+    let evidence = daemons
+        .iter()
+        .filter_map(|daemon| Some(daemon.evidence(&why_unwritable(daemon.vitals?, sees_all)?)));
     report.add(
         "disk_read_only",
         Critical,
         "Daemons cannot write to their work directories.",
-        stuck.map(|daemon| daemon.evidence("the file system of its --work_dir is read-only")),
+        evidence,
         "Read the kernel's log before you remount it: Linux makes a file system read-only after disk errors. \
-         Meanwhile, 'mesos agent deactivate AGENT' keeps new tasks away from an agent.",
+         Meanwhile, 'mesos agent deactivate AGENT' keeps new tasks away from an agent. Do not \
+         restart the agent until its disk works.",
     );
 }

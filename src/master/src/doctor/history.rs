@@ -13,7 +13,8 @@ const MOST_OPEN: usize = 50;
 const LONGEST_TEXT: usize = 600;
 
 /// That an object has one of these findings says something about tasks, roles or settings that ACLs may hide.
-const REVEALING: [&str; 9] = [
+const REVEALING: [&str; 10] = [
+    "agent_id_changed",
     "agents_unused",
     "quota_too_low",
     "launches_failing",

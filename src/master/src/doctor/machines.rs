@@ -14,7 +14,7 @@ use super::report::Severity::{Critical, Warning};
 use super::report::{Report, span};
 use super::scene::{Scene, counted};
 use super::silence::Silence;
-use super::{Doctor, Survey, agent_address, disks};
+use super::{Doctor, Survey, agent_address, disks, faults};
 
 const CERTIFICATE_WARNING_SECONDS: f64 = 30.0 * 86_400.0;
 const CLOCK_SKEW_SECONDS: f64 = 5.0;
@@ -90,6 +90,7 @@ pub(super) fn check(
     certificates(report, daemons, scene.time());
     empty_secrets(report, daemons, sees_all && doctor.authenticates_readers);
     disks::check(report, daemons, sees_all);
+    faults::check(report, daemons, sees_all);
     plugins(report, daemons);
     stuck_containers(report, daemons);
     hidden_volumes(report, daemons, sees_all);
@@ -282,24 +283,28 @@ pub(super) fn versions(report: &mut Report, daemons: &[Daemon<'_>]) {
         groups
             .entry((
                 &daemon.version,
+                daemon.vitals.and_then(|vitals| vitals.release.as_deref()),
                 daemon.vitals.and_then(|vitals| vitals.build.as_deref()),
             ))
             .or_default()
             .push(daemon);
     }
-    let versions: BTreeSet<_> = groups.keys().map(|(version, _)| version).collect();
-    let builds: BTreeSet<_> = groups.keys().filter_map(|(_, build)| *build).collect();
-    let is_skewed = versions.len() > 1 || builds.len() > 1;
-    let evidence = groups
-        .iter()
-        .filter(|_| is_skewed)
-        .map(|((version, build), daemons)| {
-            format!(
-                "{version}, build {:.12}: {}",
-                build.unwrap_or("unknown"),
-                some_names(daemons)
-            )
-        });
+    let versions: BTreeSet<_> = groups.keys().map(|(version, ..)| version).collect();
+    let releases: BTreeSet<_> = groups.keys().filter_map(|(_, one, _)| *one).collect();
+    let builds: BTreeSet<_> = groups.keys().filter_map(|(.., build)| *build).collect();
+    let is_skewed = versions.len() > 1 || releases.len() > 1 || builds.len() > 1;
+    let evidence =
+        groups
+            .iter()
+            .filter(|_| is_skewed)
+            .map(|((version, release, build), daemons)| {
+                format!(
+                    "{version}, release {:.20}, build {:.12}: {}",
+                    release.unwrap_or("unknown"),
+                    build.unwrap_or("unknown"),
+                    some_names(daemons)
+                )
+            });
     report.add(
         "version_skew",
         Warning,

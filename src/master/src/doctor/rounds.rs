@@ -11,8 +11,9 @@ use master_core::State;
 use super::history::History;
 use super::report::Reader;
 use super::settled::Settled;
+use super::silence::{self, Silence};
 use super::work::Work;
-use super::{Doctor, Survey, agent_address, probe, starvation};
+use super::{Doctor, Survey, agent_address, probe, sandbox_data, starvation};
 
 /// The pause after a round is this many times its work, which keeps the rounds below 0.5 % of one CPU.
 const PAUSE_PER_WORK: u32 = 200;
@@ -26,6 +27,8 @@ const AGENTS_PER_ROUND: usize = 500;
 /// The vitals of all daemons, renewed a few at a time.
 struct Sweep {
     vitals: BTreeMap<Address, Vitals>,
+    /// Of the agents that did not reply, and whose volumes are therefore in doubt.
+    silences: BTreeMap<Address, Silence>,
     pending: Vec<Address>,
     began: f64,
     /// No entry is older than this.
@@ -36,6 +39,7 @@ impl Sweep {
     fn new() -> Self {
         Self {
             vitals: BTreeMap::new(),
+            silences: BTreeMap::new(),
             pending: Vec::new(),
             began: vitals::time(),
             oldest: 0.0,
@@ -47,6 +51,7 @@ impl Sweep {
             let connected = state.agents.values().filter(|agent| agent.connected);
             let all: BTreeSet<_> = connected.filter_map(|agent| agent_address(agent)).collect();
             self.vitals.retain(|address, _| all.contains(address));
+            self.silences.retain(|address, _| all.contains(address));
             (self.pending, self.began) = (all.into_iter().collect(), vitals::time());
         }
         let next = self
@@ -56,6 +61,23 @@ impl Sweep {
             self.oldest = self.began;
         }
         next
+    }
+
+    /// Finds out which of the agents that did not reply are Apache's, if a finding depends on that.
+    async fn examine(&mut self, mut silent: Vec<Address>, state: Arc<State>) {
+        if silent.is_empty() {
+            return;
+        }
+
+        let doubtful = sandbox_data::doubtful_agents(&state);
+        silent.retain(|address| doubtful.contains(address));
+        for (address, silence) in silence::examine(silent, &doubtful).await {
+            // After a rollback, the last vitals are those of another program.
+            if silence == Silence::Unsupported {
+                self.vitals.remove(&address);
+            }
+            self.silences.insert(address, silence);
+        }
     }
 }
 
@@ -127,20 +149,21 @@ impl Doctor {
             self.membership.borrow().clone(),
             sweep.next_agents(&self.handle.state()),
         );
+        let asked = self.masters(&members).into_iter().chain(agents.clone());
         let (offers, replicas, vitals) = tokio::join!(
             starvation::examine(self),
             probe::replicas(&self.node, &members.replicas),
-            probe::vitals(
-                &self.node,
-                self.masters(&members).into_iter().chain(agents).collect()
-            )
+            probe::vitals(&self.node, asked.collect())
         );
+
+        let silent = agents.into_iter().filter(|one| !vitals.contains_key(one));
+        sweep.examine(silent.collect(), self.handle.state()).await;
         sweep.vitals.extend(vitals);
         Survey {
             members,
             replicas,
             vitals: std::mem::take(&mut sweep.vitals),
-            silences: BTreeMap::new(),
+            silences: sweep.silences.clone(),
             offers,
             time: sweep.oldest,
             expires: Instant::now(),

@@ -1,6 +1,6 @@
 //! Why a daemon did not reply to a survey. Silence alone says nothing about its build.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use libprocess::Address;
@@ -9,7 +9,7 @@ use libprocess::http::{HeaderMap, Method, StatusCode};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
-/// So many silent daemons are examined in one survey, each for this long.
+/// So many silent daemons are examined at once, each for this long.
 const MOST: usize = 64;
 const TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -48,15 +48,34 @@ async fn status_of_marker(address: Address) -> Option<StatusCode> {
     Some(response.ok()?.ok()?.status)
 }
 
-pub(super) async fn examine(silent: Vec<Address>) -> BTreeMap<Address, Silence> {
-    let examine = |address| async move {
-        let silence = match status_of_marker(address).await {
-            Some(StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND) => Silence::Unsupported,
-            Some(_) => Silence::Unexplained,
-            None => Silence::Unreachable,
-        };
-        (address, silence)
+async fn examine_one(address: Address) -> (Address, Silence) {
+    let silence = match status_of_marker(address).await {
+        Some(StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND) => Silence::Unsupported,
+        Some(_) => Silence::Unexplained,
+        None => Silence::Unreachable,
     };
-    let examined: JoinSet<_> = silent.into_iter().take(MOST).map(examine).collect();
-    examined.join_all().await.into_iter().collect()
+    (address, silence)
+}
+
+/// Examines the first few daemons. A finding depends on each of the `important` ones, so these
+/// follow for as long as time remains.
+pub(super) async fn examine(
+    silent: Vec<Address>,
+    important: &BTreeSet<Address>,
+) -> BTreeMap<Address, Silence> {
+    let deadline = Instant::now() + TIMEOUT;
+    let mut silent = silent.into_iter();
+    let mut running: JoinSet<_> = silent.by_ref().take(MOST).map(examine_one).collect();
+    let mut waiting = silent.filter(|address| important.contains(address));
+
+    let mut silences = BTreeMap::new();
+    while let Some(examined) = running.join_next().await {
+        silences.extend(examined.ok());
+        if Instant::now() < deadline
+            && let Some(next) = waiting.next()
+        {
+            running.spawn(examine_one(next));
+        }
+    }
+    silences
 }
