@@ -199,6 +199,7 @@ def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
         case("MesosWorkOverdue", {'mesos_master_findings{finding="kills_overdue"}': rises}),
         case("MesosMasterBehind", {'mesos_master_findings{finding="master_behind"}': rises}),
         case("MesosContainersStuck", {"mesos_containers_stuck": rises}),
+        case("MesosAgentFault", {'mesos_fault_duration_seconds{finding="disk_read_only",cause="hang"}': rises}),
         case("MesosPluginFailing", {"mesos_plugins_failing": rises}),
         case("MesosClockSkew", {"mesos_time_seconds": "0+60x5 400+60x10"}),
         case("MesosCertificateExpiring", {"mesos_tls_certificate_expiry_time_seconds": f"{14 * 86400 + 360}+0x16"}),

@@ -3,12 +3,14 @@
 # ruff: noqa: F811
 
 import json
+import re
 
 import pytest
 
 from harness import http
 from harness.breakages import FAKETIME
 from harness.long import long
+from harness.messages import scalar
 from harness.shown_output import step
 from suites.tools.support.runbook_frameworks import MASTER, size
 from suites.tools.support.runbook_site import (  # noqa: F401
@@ -56,7 +58,10 @@ def test_an_agent_returns_once_its_zookeeper_path_is_right(site):
     with site.runbook("agent-lost", "The agent finds no master") as page:
         site.wait(page.script("reach").strip())
         page.see("detected", "agent1")
-        site.write("/etc/mesos/zk", url, "agent1")
+        site.write("/etc/mesos/zk", url.replace("//", "//mesos:p@ss@"))
+        address = page.do("address").strip()
+        site.write("/etc/mesos/zk", url)
+        site.write("/etc/mesos/zk", address, "agent1")
         page.type("systemctl restart mesos-agent", "agent1")
 
 
@@ -99,7 +104,7 @@ def test_an_agent_registers_once_its_password_and_the_acls_are_right(site):
     site.write(credential, json.dumps({"principal": "agent2", "secret": "wrong"}), "agent2")
     site.add_agent()
     site.wait_finding("agents_refused", "invalid credentials")
-    with site.runbook("agent-refused", "`invalid credentials`, or `not authenticated`"):
+    with site.runbook("agent-refused", "`authentication failed`, or `not authenticated`"):
         site.write(credential, json.dumps({"principal": "agent2", "secret": "example"}), "agent2")
         site.run("systemctl restart mesos-agent", "agent2")
         agent_id = site.agent_id("agent2")
@@ -121,6 +126,40 @@ def test_an_agent_registers_once_it_has_a_domain(site):
 
     with site.runbook("agent-refused", "`it has no domain`"):
         site.run("mv domain /etc/mesos-slave; systemctl restart mesos-agent", "agent2")
+
+
+@long
+def test_a_clone_registers_as_a_new_agent_and_the_original_stays(site):
+    original = site.ledger.agent_id
+    files = f"meta/slaves/latest meta/slaves/{original}/slave.info meta/resources volumes"
+    disk = site.run(f"tar -czC /var/lib/mesos {files} | base64", "agent1")
+    site.run(f"base64 -d <<<'{disk}' | tar -xzC /var/lib/mesos", "agent2")
+    site.write("/etc/mesos-slave/hostname", "agent1", "agent2")
+    site.add_agent()
+    site.wait_finding("agents_refused", "registered with another IP address or host name")
+
+    with site.runbook("agent-refused", "`registered with another IP address or host name`") as page:
+        assert "active" in page.type("mesos agent show AGENT", AGENT="agent1")
+        site.run("rm /etc/mesos-slave/hostname", "agent2")
+        page.do("clone", "agent2")
+        assert site.agent_id("agent2") != original
+        assert site.agent_id("agent1") == original
+
+
+@long
+def test_a_renamed_agent_gets_its_former_id_back(site):
+    former = site.ledger.agent_id
+    site.write("/etc/mesos-slave/hostname", "agent1.prod.example", "agent1")
+    site.run(POWER_FAILURE + "systemctl start mesos-agent", "agent1")
+    site.wait_finding("agent_id_changed", former)
+
+    with site.runbook("agent-lost", "The agent has a new ID") as page:
+        page.confirm("mesos agent drain AGENT --wait=10m", AGENT=site.agent_id("agent1"))
+        site.run("rm /etc/mesos-slave/hostname", "agent1")
+        site.run(page.script("relink").replace("FORMER_ID", former), "agent1")
+        site.run(POWER_FAILURE + "systemctl start mesos-agent", "agent1")
+        assert site.agent_id("agent1") == former
+        site.ledger.launch()
 
 
 @long
@@ -255,6 +294,46 @@ def test_a_read_only_disk_is_remounted(site):
     assert site.agent_id("agent2") == agent_id
 
 
+def change_volume(site, kind, **disk):
+    """Creates or destroys the volume `db` on agent2."""
+    disk |= {"persistence": {"id": "db"}, "volume": {"mode": "RW", "container_path": "data"}}
+    volume = scalar("disk", 1.0, disk=disk, reservations=[{"type": "STATIC", "role": "dev"}])
+    change = {"agent_id": {"value": site.agent_id("agent2")}, "volumes": [volume]}
+    call = {"type": f"{kind}_VOLUMES", f"{kind.lower()}_volumes": change}
+    assert http.post_json(MASTER, "/api/v1", call).status == 202
+
+
+@long
+def test_a_data_disk_is_repaired_and_a_protected_volume_is_deleted(site):
+    source = {"type": "PATH", "path": {"root": "/data"}}
+    disk = scalar("disk", 10.0, role="dev", disk={"source": source})
+    resources = [scalar("cpus", 4.0), scalar("mem", 4096.0), disk]
+    site.change("/etc/mesos-slave/resources", json.dumps(resources), "agent2")
+    site.run("mount -t tmpfs -o X-mount.mkdir,ro,size=16m data /data", "agent2")
+    site.undo.callback(site.run, "umount --lazy /data", "agent2")
+    site.add_agent()
+    shop = site.start_shop()
+    path = "/data/volumes/roles/dev/db"
+
+    change_volume(site, "CREATE", source=source)
+    site.wait_finding("data_disk_failing", "Read-only file system")
+    with site.runbook("disk-full", "A data disk fails"):
+        site.run("mount -o remount,rw /data", "agent2")
+        site.wait(f"test -d {path}", "agent2")
+
+    site.run(f"touch {path}/rows; chattr +i {path}/rows", "agent2")
+    change_volume(site, "DESTROY", source=source)
+    site.wait_finding("volumes_undeleted", path)
+    with site.runbook("disk-full", "A destroyed volume keeps its data") as page:
+        assert "i-" in page.type("lsattr -aR PATH", "agent2", PATH=path)
+        page.type("chattr -R -ia PATH", "agent2", PATH=path)
+        page.type("systemctl restart mesos-agent", "agent2")
+        site.wait(f"test ! -e {path}", "agent2")
+
+    shop.host = "agent2"
+    assert shop.run("job", "true")["state"] == "TASK_FINISHED"
+
+
 @long
 def test_an_agent_that_started_before_its_disk_returns_to_its_id_and_volume(site):
     hide_disk = "mkdir /disk; mount --bind /var/lib/mesos /disk; umount /var/lib/mesos"
@@ -317,7 +396,8 @@ def test_an_agent_that_has_missed_an_upgrade_is_named_until_it_is_upgraded(site)
     site.add_agent()
 
     with site.runbook("version-skew", "Finish the change", "Ignore the finding meanwhile") as page:
-        page.see("see")
+        release = re.search(r"Mesos in Rust (\S+),", site.run("mesos-agent --version 2>&1 >/dev/null"))[1]
+        assert f"release {release}," in page.see("see", varying=[r"release \S+"])
         page.type("mesos doctor --ignore version_skew")
         site.run(f"dpkg -i {site.package}; systemctl restart mesos-agent", "agent2")
 

@@ -11,6 +11,7 @@ from suites.tools.support.runbook_text import (
     RUNBOOKS,
     UNTESTED,
     clauses,
+    code_spans,
     doctors_remedies,
     pages,
     remedies,
@@ -100,6 +101,27 @@ def test_every_sentence_of_doctors_remedies_stands_in_the_runbook():
         if clause not in clauses((RUNBOOKS / runbook_of(finding)).read_text())
     ]
     assert missing == []
+
+
+def refusals():
+    """The causes that doctor quotes for a refused agent."""
+    core = "".join(file.read_text() for file in REPOSITORY.glob("src/master-core/src/agents/*.rs"))
+    texts = re.findall(r'note_refusal\([^"\n]*"(.*?)"', core)
+    texts += re.findall(r'Some\("(it has .*?)"\.into\(\)\)', core)
+
+    versions = (REPOSITORY / "src/master-core/src/validation/agent.rs").read_text()
+    texts += re.findall(r'format!\("(version .*?)"', versions)
+    intake = (REPOSITORY / "src/master/src/intake.rs").read_text()
+    return texts + re.findall(r'"(its authentication failed.*?)"', intake)
+
+
+def test_every_refusal_of_an_agent_has_a_heading_that_quotes_it():
+    headings = remedies(RUNBOOKS / "agent-refused.md")
+    quoted = [words for heading in headings for words in code_spans(heading)]
+    causes = refusals()
+
+    assert [cause for cause in causes if not any(words in cause for words in quoted)] == []
+    assert [words for words in quoted if not any(words in cause for cause in causes)] == []
 
 
 def readings():

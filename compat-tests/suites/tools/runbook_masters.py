@@ -36,6 +36,18 @@ def test_a_stopped_master_is_started(site):
         page.type("systemctl start mesos-master", "master3")
 
 
+def test_a_master_with_a_mistyped_zookeeper_path_is_corrected(site):
+    url = site.run("cat /etc/mesos/zk").strip()
+    site.write("/etc/mesos/zk", url.removesuffix("s"), "master3")
+    site.run("systemctl restart mesos-master", "master3")
+    site.wait_finding("masters_missing")
+
+    with site.runbook("master-missing", "Its ZooKeeper path differs") as page:
+        page.see("path", "master3")
+        site.write("/etc/mesos/zk", url, "master3")
+        page.type("systemctl restart mesos-master", "master3")
+
+
 def test_a_frozen_master_is_restarted(site):
     site.run("kill -STOP $(systemctl show -P MainPID mesos-master)", "master3")
     site.wait_finding("masters_unreachable", "master3")

@@ -137,7 +137,7 @@ groups:
           summary: "The masters have the finding {{ $labels.finding }}. Run mesos doctor."
           runbook: docs/runbooks/README.md
       - alert: MesosMachinesInTrouble
-        expr: mesos_master_findings{finding=~"dead_agents|disk_filling|maintenance_due|credentials_without_secret"} > 0
+        expr: mesos_master_findings{finding=~"dead_agents|agent_id_changed|disk_filling|data_disk_failing|volumes_undeleted|docker_down|maintenance_due|credentials_without_secret"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -157,6 +157,14 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "The cluster has the finding {{ $labels.finding }}. Run mesos doctor."
+          runbook: docs/runbooks/README.md
+      # The agent's own series is current, and does not depend on the masters' release.
+      - alert: MesosAgentFault
+        expr: mesos_fault_duration_seconds{finding=~"disk_read_only|data_disk_failing|volumes_undeleted|docker_down|agent_id_changed"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has had {{ $labels.finding }} for {{ $value | humanizeDuration }}. Its log has the cause."
           runbook: docs/runbooks/README.md
       - alert: MesosContainersStuck
         expr: mesos_containers_stuck > 0

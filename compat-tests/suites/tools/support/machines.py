@@ -31,7 +31,7 @@ MASTER = f"{ADDRESSES['master1']}:5050"
 PACKAGING = REPOSITORY / "scripts/packaging"
 #: The build, the result of an election, and the date, thread and source line of a log line.
 VARYING = [
-    r"1\.11\.0\S*(, build \S+)?",
+    r"1\.11\.0\S*(, release \S+, build \S+)?",
     r"(?<=  )(leader|follower)(?=  )",
     r"\b[IWE]\d{4} \S+ +\d+ \S+\]",
 ]
