@@ -91,3 +91,4 @@ pub use isolators::volume_groups::VolumeGroupSettings;
 pub use launch::secrets::value as secret_value;
 pub use recovery::{Kind, Recoverable};
 pub use secrets::{FileResolver, SecretResolver, VaultResolver};
+pub use steps::guard_notes::notes as guard_notes;
