@@ -26,7 +26,8 @@ def test_the_registry_of_a_master_that_runs_is_read(target, daemons):
     work_dir = next(master.work_dir.rglob("replicated_log")).parent
     try:
         agent.register()
-        found = preflight("master", "--ip=127.0.0.1", f"--port={master.port}", f"--work_dir={work_dir}", "--quorum=1", status=0)
+        found = preflight("master", "--ip=127.0.0.1", f"--port={master.port}", f"--work_dir={work_dir}", "--quorum=1", status=0,
+                          MESOS_AGENT_PROXY="false")
     finally:
         agent.close()
     assert found["warning"] == [f"version 1.11.0 serves {master.address}: stop that master before you start this one"]

@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import subprocess
+import tempfile
 
 import pytest
 
@@ -100,3 +101,19 @@ def test_for_another_package_the_unit_says_whether_the_files_count(agent):
                "Environment=MESOS_GC_DELAY=1days", f"EnvironmentFiles={variables} (ignore_errors=no)")
     problems, warnings = agent.check()
     assert "unknown flag 'nonsense'" in problems and "would remove" not in warnings and f"{variables} has changed" in warnings
+
+
+@pytest.mark.parametrize("owner, advice", [(0, "a cleaner of temporary files"), (65534, "would pull its images again")])
+def test_an_image_store_below_tmp_gets_a_warning_whether_it_stays_or_moves(agent, owner, advice):
+    privileges.require(privileges.USERS)
+    with tempfile.TemporaryDirectory(dir="/tmp") as temporary:
+        agent.launch(["sh", "-ec", 'rm /etc/mesos-slave/docker_store_dir; mount -t tmpfs none /var/cache; exec /usr/sbin/mesos-agent "$@"', "-",
+                      *agent.arguments()], TMPDIR=temporary, INIT_WRAPPER_INHERITED="TMPDIR")
+        assert "image store" not in agent.check()[1]
+
+        store = pathlib.Path(temporary, "mesos/store/docker")
+        store.mkdir(parents=True, exist_ok=True)
+        (store / "storedImages").touch()
+        os.chown(store.parent, owner, 0)
+        (warning,) = [line for line in agent.check()[1].splitlines() if "image store" in line]
+        assert advice in warning

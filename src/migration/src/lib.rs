@@ -5,6 +5,9 @@
 //!
 //! Upstream: none.
 
+mod exposure;
 pub mod migrate;
 pub mod preflight;
 mod restart;
+mod skipped_volumes;
+mod workload;

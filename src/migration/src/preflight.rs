@@ -8,22 +8,29 @@
 //! Mesos installed, [`extensions`] the settings that it would not accept. What it prints has no [`secrets`] in it.
 //! [`upgrade`] and [`rollback`] have the rules for each older release. [`tasks`] names those that a restart would end.
 //! [`mounts`] names hidden volumes. [`tls`] tries handshakes. [`access_files`] checks credentials
-//! and ACLs for a rollback, and [`volumes`] the persistent volumes.
+//! and ACLs for a rollback, and [`volumes`] and [`linked_work_dir`] the persistent volumes.
+//! [`required_mounts`] checks what the systemd units would mount, [`disks`] the collection of
+//! sandboxes and images, and [`guard_notes`] the next launch of each container.
 
 mod access_files;
 mod agent;
 mod checkpoints;
+mod disks;
 mod executors;
 mod extensions;
 mod flags;
 mod forks;
+mod guard_notes;
 mod libraries;
+mod linked_work_dir;
 mod master;
 mod mounts;
 mod peers;
+mod required_mounts;
 mod rollback;
 mod secrets;
 mod settings;
+mod systemd;
 mod tasks;
 mod tls;
 pub(crate) mod upgrade;
@@ -40,6 +47,7 @@ use stout::Release;
 const USAGE: &str = "\
 Usage: mesos-preflight [-o json] [--rollback-to=RELEASE] PID
        mesos-preflight [-o json] [--rollback-to=RELEASE] master|agent [FLAGS]
+       mesos-preflight --fstab
 
 Checks whether this release's mesos-master or mesos-agent would start on this machine. Changes nothing.
 
@@ -58,6 +66,9 @@ With -o json or --output=json, it prints one JSON object.
 With --rollback-to, such as --rollback-to=1.7, it also reports what keeps that release of Apache Mesos (1.4 to 1.11)
 or of Mesos in Rust (0.1 or later) from taking over from this release.
 The rules are those of its last patch release.
+
+With --fstab, it checks only whether the packages' systemd units would mount an unused entry of
+/etc/fstab over data. It prints nothing if they would not.
 
 Exit status: 0 if it would start, 1 if there are problems, 2 if the check could not be run.
 ";
@@ -152,6 +163,9 @@ fn say(text: &str) {
 pub fn main() -> ExitCode {
     let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
     let mut arguments: Vec<String> = std::env::args_os().map(text).collect();
+    if arguments.get(1..).is_some_and(|rest| rest == ["--fstab"]) {
+        return check_fstab();
+    }
     let Ok(rollback_to) = take_rollback_target(&mut arguments) else {
         logging::errln!(
             "{ROLLBACK_TO} needs a release from {} to {}, or from 0.1 to 0.{}\n",
@@ -212,6 +226,19 @@ pub fn main() -> ExitCode {
         }
         None => conclude(&report, rollback_to),
     }
+}
+
+/// The packages run this when they are installed.
+fn check_fstab() -> ExitCode {
+    let mut report = Report::default();
+    if let Err(error) = required_mounts::check_fstab(&mut report) {
+        logging::errln!(
+            "The mount table cannot be read: {}",
+            stout::strerror(&error)
+        );
+        return ExitCode::from(2);
+    }
+    ExitCode::from(u8::from(!report.problems.is_empty()))
 }
 
 /// Prints the verdict.

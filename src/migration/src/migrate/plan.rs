@@ -2,24 +2,30 @@
 //!
 //! [`printed`] turns a daemon's `/flags` back into arguments, and [`flags`] checks those with the daemons' own rules.
 //! [`modules`] names the C++ modules. [`tasks`] applies the rule for restarts and those of [`launches`]. [`report`] groups it all.
+//! [`inventory`] reads ended tasks and executors, and [`volumes`] checks their persistent volumes.
 
 mod flags;
+mod inventory;
 mod launches;
 mod modules;
 mod printed;
 mod report;
 mod tasks;
 pub mod text_format;
+mod volumes;
 
 use cli::mesos::migrate::FOUND;
 use cli::mesos::options::Options;
 use cli::mesos::{Failure, Kind};
 use daemon::forks::{self, Daemon};
+use proto::mesos::internal::Firewall;
 
+use self::inventory::Inventory;
 use self::report::{Finding, Report};
 use super::build::Build;
 use super::fleet::{self, Machine};
 use super::survey::Progress;
+use crate::exposure;
 use crate::preflight::upgrade;
 
 const ONLY_PREFLIGHT: &str = "Only mesos-preflight can check a machine's files, environment, kernel, checkpoints and service manager, \
@@ -29,6 +35,7 @@ pub async fn run(options: &Options, docker_cni_chosen: bool) -> Result<u8, Failu
     let cluster = fleet::connect(options).await?;
     let frameworks = cluster.master.frameworks().await?;
     let machines = fleet::examine(&cluster).await?;
+    let inventory = Inventory::read(&cluster.master, &machines).await;
     let mut report = Report::new(&machines);
     let mut checker = flags::Checker::new();
     let mut progress = Progress::new("Checking flags", machines.len());
@@ -39,7 +46,9 @@ pub async fn run(options: &Options, docker_cni_chosen: bool) -> Result<u8, Failu
             .for_each(|finding| report.add_machine(finding, machine));
     }
     drop(progress);
-    tasks::check(&frameworks, &machines, &mut report);
+    tasks::check(&frameworks, &machines, &inventory, &mut report);
+    volumes::check(&machines, &inventory, &mut report);
+    inventory.tell_of_unseen(&mut report);
     report.add(Finding::not_checked(ONLY_PREFLIGHT));
     if let Some(text) = fleet::missing_masters(&machines) {
         report.add(Finding::not_checked(text));
@@ -56,6 +65,10 @@ fn of_machine(
     docker_cni_chosen: bool,
 ) -> Vec<Finding> {
     let mut findings = changes_since(machine);
+    if machine.daemon() == Daemon::Master {
+        findings.extend(added_routes(machine));
+    }
+
     let given = match &machine.flags {
         Ok(given) => given,
         Err(failure) => {
@@ -83,6 +96,20 @@ fn of_machine(
         );
     }
     findings
+}
+
+/// A master whose flags are unknown counts as open.
+fn added_routes(master: &Machine) -> impl Iterator<Item = Finding> {
+    let rules = master.flag("firewall_rules").map(|printed| {
+        let rules = text_format::to_json(printed).unwrap_or_default();
+        let rules: Firewall =
+            proto::json::from_str(rules.to_string().as_bytes()).unwrap_or_default();
+        rules
+    });
+
+    let has_agent_proxy = master.flag("agent_proxy") != Some("false");
+    let warnings = exposure::warnings(has_agent_proxy, rules.as_ref());
+    warnings.into_iter().map(Finding::warning)
 }
 
 /// What the user lacks to read a daemon's flags.

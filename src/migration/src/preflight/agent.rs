@@ -7,13 +7,15 @@ use agent::plan::{self, CorePlan};
 use agent::{launcher_dir, recovery};
 use agent_core::recovered::RecoveredState;
 use agent_core::{Agent, Effect, Event, Time};
+use containerizer::shared_mounts;
 use daemon::forks::Daemon;
 use libprocess::Address;
 use stout::Release;
 
 use super::executors::Executors;
 use super::{
-    Report, extensions, flags, forks, mounts, peers, rollback, tasks, tls, upgrade, volumes,
+    Report, disks, extensions, flags, forks, guard_notes, linked_work_dir, mounts, peers,
+    required_mounts, rollback, tasks, tls, upgrade, volumes,
 };
 use crate::migrate::build::{self, Build};
 
@@ -33,8 +35,16 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     ) {
         extensions::tell("--isolation", &found, rollback_to, report);
     }
-    let isolation = plan.as_ref().map(|plan| plan.containers.isolation.clone());
-    if let Some(plan) = plan {
+    let containers = plan.as_ref().map(|plan| &plan.containers);
+    let work_dir = &flags.directories.work_dir;
+    required_mounts::check(Daemon::Agent, Some(work_dir), rollback_to, report);
+    if let Some(target) = rollback_to {
+        let mounts_volumes = containers
+            .is_none_or(|config| shared_mounts::mounts_volumes(config) || config.docker.is_some());
+        linked_work_dir::check(Path::new(work_dir), mounts_volumes, target, report);
+    }
+
+    if let Some(plan) = &plan {
         plan.check_programs(&flags)
             .iter()
             .for_each(|error| report.problem(error));
@@ -76,17 +86,33 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     }
     forks::check_rollback(&flags, report);
 
-    let work_dir = &flags.directories.work_dir;
+    let answered = running.as_ref().map(|(address, _)| address.as_str());
+    let build = match answered {
+        Some(address) => build::identify(&peers::server(Daemon::Agent, address), None).await,
+        None => Build::Unknown,
+    };
+
+    if rollback_to.is_none() {
+        // An agent of ours already counts inodes.
+        if !matches!(build, Build::Ours { .. }) {
+            disks::check_inodes(&flags, report);
+        }
+        disks::check_image_store(&flags, report);
+        if let Some(config) = containers {
+            guard_notes::check(&flags, config, report);
+        }
+    }
+
     let has_state = Path::new(work_dir).join("meta").exists();
     let found = has_state.then(|| recovery::inspect(work_dir, &flags.directories.runtime_dir));
     let predecessor = tasks::Predecessor {
-        answered: running.as_ref().map(|(address, _)| address.as_str()),
+        answered,
         local: &place.local,
         checkpoints: found.iter().flatten().find_map(|all| all.slave.as_ref()),
     };
     let executors = tasks::check(&flags, predecessor, report).await;
-    if let Some((answered, version)) = &running {
-        let risk = risk_of_downtime(answered, &executors).await;
+    if let Some((_, version)) = &running {
+        let risk = risk_of_downtime(&build, &executors);
         report.warn(format!(
             "version {version} serves {address}: replace that agent with one quick restart{risk}"
         ));
@@ -124,10 +150,14 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
                 tls.running_executors(agent, &flags, report).await;
             }
 
-            if let (Some(agent), Some(isolation), Some(target)) =
-                (&found.slave, &isolation, rollback_to)
-            {
-                volumes::check_rollback(agent, &found.resources, isolation, target, report);
+            if let Some(config) = containers {
+                let predecessor = volumes::Predecessor {
+                    answered,
+                    build: &build,
+                    found: &found,
+                    executors: &executors,
+                };
+                volumes::check(&flags, &config.isolation, predecessor, rollback_to, report).await;
             }
 
             rollback::check_drain(&found, rollback_to, report);
@@ -139,9 +169,8 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     }
 }
 
-/// A further sentence, if Apache's command executors run or the agent at `address` may start them.
-async fn risk_of_downtime(address: &str, executors: &Executors) -> &'static str {
-    let build = build::identify(&peers::server(Daemon::Agent, address), None).await;
+/// A further sentence, if Apache's command executors run or the running agent may start them.
+fn risk_of_downtime(build: &Build, executors: &Executors) -> &'static str {
     let has_apaches = executors
         .values()
         .any(|executor| executor.is_apaches_command_executor);

@@ -4,7 +4,7 @@ use agent_core::recovered::{
     RecoveredExecutor, RecoveredFramework, RecoveredRun, RecoveredSlave, RecoveredTask,
 };
 use agent_core::task::is_terminal;
-use proto::mesos::{container_info, executor_info};
+use proto::mesos::{ExecutorInfo, container_info, executor_info};
 
 use super::executors::Key;
 
@@ -38,6 +38,12 @@ pub fn runs(agent: &RecoveredSlave) -> Vec<Run<'_>> {
 impl Run<'_> {
     pub fn framework_name(&self) -> Option<String> {
         Some(self.framework.info.as_ref()?.name.clone())
+    }
+
+    /// `None` if the agent has generated the executor for a task with a command.
+    pub fn own_executor(&self) -> Option<&ExecutorInfo> {
+        let info = self.executor.info.as_ref();
+        info.filter(|_| !self.executor.generated_for_command_task)
     }
 
     /// Its name in `--containerizers`. `None` if the executor's checkpoint is damaged.

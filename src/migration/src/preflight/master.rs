@@ -3,13 +3,18 @@
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
+use daemon::forks::Daemon;
 use libprocess::{Config, Node};
-use master::flags::Registry;
+use master::flags::{MasterFlags, Registry};
 use proto::mesos::internal::Registry as Contents;
 use state_store::{Log, LogConfig, LogStorage, State};
 use stout::Release;
 
-use super::{Report, extensions, flags, forks, peers, rollback, tls, upgrade};
+use super::{Report, extensions, flags, forks, peers, required_mounts, rollback, tls, upgrade};
+use crate::exposure;
+
+/// The first release that has `--agent_proxy`.
+const FIRST_THAT_CLOSES: Release = Release::Own(9);
 
 /// How often a directory is copied in which somebody writes.
 const COPIES: usize = 5;
@@ -21,6 +26,10 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         return;
     };
     extensions::check(&argv, &flags, rollback_to, report);
+    let work_dir = flags.registry.work_dir.as_deref();
+    required_mounts::check(Daemon::Master, work_dir, rollback_to, report);
+    check_added_routes(&flags, rollback_to, report);
+
     let place = upgrade::Place::of(flags.address.listen())
         .await
         .map_err(|text| report.problem(text))
@@ -39,7 +48,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         report.warn(format!(
             "version {version} serves {answered}: stop that master before you start this one"
         ));
-        let daemon = daemon::forks::Daemon::Master;
+        let daemon = Daemon::Master;
         forks::check_predecessor(&answered, daemon, flags::given(&argv), None, report).await;
         address = answered;
     }
@@ -75,6 +84,27 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         let zk = flags.election.zk.as_ref().map(|zk| zk.value.as_str());
         let peers = find_peers(&leader, zk, report).await;
         tls.run(peers, report).await;
+    }
+}
+
+fn check_added_routes(flags: &MasterFlags, rollback_to: Option<Release>, report: &Report) {
+    let has_agent_proxy = flags.security.agent_proxy;
+    match rollback_to {
+        None => {
+            let rules = flags.security.firewall_rules.as_deref();
+            for text in exposure::warnings(has_agent_proxy, rules) {
+                report.warn(text);
+            }
+        }
+        Some(target) if target.is_own() && target < FIRST_THAT_CLOSES && !has_agent_proxy => {
+            report.warn(format!(
+                "rollback: {} has no --agent_proxy, so it serves sandboxes through /agent-proxy \
+                 and commands through /task-command again: to close them, add both to \
+                 --firewall_rules",
+                target.name()
+            ));
+        }
+        Some(_) => {}
     }
 }
 

@@ -16,9 +16,6 @@ const LAST_THAT_HIDES: Release = Release::Own(5);
 
 /// Checks the mounts of this process's namespace.
 pub fn check(config: &Config, rollback_to: Option<Release>, report: &mut Report) {
-    if let Some(target) = rollback_to.filter(|target| !target.is_own()) {
-        check_link(config, target, report);
-    }
     let mut checked = check_hidden(config, rollback_to, report);
     if let Some(target) = rollback_to.filter(|target| target.is_own() && *target <= LAST_THAT_HIDES)
     {
@@ -28,20 +25,6 @@ pub fn check(config: &Config, rollback_to: Option<Release>, report: &mut Report)
         report.problem(format!(
             "the mount table cannot be read: {}",
             stout::strerror(&error)
-        ));
-    }
-}
-
-/// Apache Mesos compares the mount table with the unresolved path. It so misses a mounted volume, and collects it with the sandbox.
-fn check_link(config: &Config, target: Release, report: &Report) {
-    let work_dir = &config.work_dir;
-    if let Ok(real) = work_dir.canonicalize()
-        && real != *work_dir
-        && shared_mounts::mounts_volumes(config)
-    {
-        report.warn(format!(
-            "rollback: {} can delete the data of persistent volumes if --work_dir has a symbolic link: use --work_dir={}",
-            target.name(), quote(&real)
         ));
     }
 }
@@ -124,7 +107,7 @@ fn check_containers(config: &Config, host: &[Mount], work_dir: &Path, report: &m
 }
 
 /// As one word of a shell command.
-fn quote(path: &Path) -> String {
+pub fn quote(path: &Path) -> String {
     let text = path.to_string_lossy();
     if text
         .chars()

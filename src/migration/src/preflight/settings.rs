@@ -7,6 +7,7 @@ mod starter;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use launch::program::{self, Call};
@@ -14,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use stout::Release;
 use stout::flags::{Extension, FilePath};
 
-use super::{Report, extensions};
+use super::{Report, disks, extensions};
 
 const WRAPPER: &str = include_str!("../../../../scripts/packaging/mesos-init-wrapper");
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -90,7 +91,8 @@ impl Settings {
         let mut settings =
             match inherited.map(|names| self.ask_wrapper(pid, role, &names, &mut findings)) {
                 Some(Ok(next)) => {
-                    findings.extend(differences(&self.by_name(), &next.by_name()));
+                    let store = self.default_store();
+                    findings.extend(differences(&self.by_name(), &next.by_name(), &store));
                     next
                 }
                 Some(Err(why)) => {
@@ -170,6 +172,12 @@ impl Settings {
         self.by_name().remove(&format!("--{name}"))
     }
 
+    /// Where an agent keeps its images if it has no `--docker_store_dir`.
+    fn default_store(&self) -> PathBuf {
+        let temporary = self.environment.get("TMPDIR");
+        Path::new(temporary.map_or("/tmp", String::as_str)).join("mesos/store/docker")
+    }
+
     /// The values by flag or variable, in a form that can be compared.
     fn by_name(&self) -> BTreeMap<String, String> {
         let variables = self.environment.iter().filter(|(name, _)| has_prefix(name));
@@ -223,6 +231,7 @@ fn file_extension(path: &str) -> Option<Extension> {
 fn differences(
     running: &BTreeMap<String, String>,
     next: &BTreeMap<String, String>,
+    default_store: &Path,
 ) -> Vec<Finding> {
     if running == next {
         return vec![Finding::Fine(
@@ -233,6 +242,19 @@ fn differences(
     let finding = |name: &String| {
         let change = match (running.get(name), next.get(name)) {
             (old, new) if old == new => return None,
+            (None, Some(new))
+                if name == "--docker_store_dir" && disks::has_images(default_store) =>
+            {
+                return Some(Finding::Warning(format!(
+                    "the restart would move the image store to {new}, so the agent would pull its \
+                     images again. An image that has left its registry would no longer start"
+                )));
+            }
+            (None, Some(new)) if name == "--agent_proxy" && new == "false" => {
+                return Some(Finding::Fine(
+                    "the restart would set --agent_proxy to false".to_owned(),
+                ));
+            }
             (None, Some(new)) if new.starts_with("/var/cache/mesos/") => {
                 return Some(Finding::Fine(format!(
                     "the restart would set {name} to {new}, in the package's cache directory"

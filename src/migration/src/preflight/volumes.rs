@@ -1,56 +1,160 @@
-//! Persistent volumes that new tasks would not get after a rollback.
+//! Persistent volumes whose tasks would start without their data after a switch or a rollback.
 //!
-//! Such a task starts without an error and without its data, so nothing else tells the operator.
+//! Such a task starts without an error, so nothing else tells the operator. The rules are in
+//! [`crate::skipped_volumes`].
 
 use std::collections::BTreeSet;
 
-use agent_core::recovered::{RecoveredExecutor, RecoveredSlave};
+use agent::flags::AgentFlags;
+use agent_core::recovered::{RecoveredSlave, RecoveredState};
 use containerizer::Isolation;
-use proto::mesos::{ExecutorInfo, Resource, container_info, executor_info};
-use resources::unmounted::is_mountable;
+use daemon::forks::Daemon;
+use serde_json::Value;
 use stout::Release;
 
-use super::Report;
+use super::executors::Executors;
+use super::{Report, checkpoints, peers};
+use crate::migrate::build::Build;
+use crate::skipped_volumes::{self, Agent, Cause, Group, Skipped};
+use crate::workload::{Volume, Workload};
 
 /// The last release that mounts only what Apache Mesos mounts.
 const LAST_THAT_SKIPS: Release = Release::Own(7);
 
-const RENAME: &str = "first change its container_path to a name without '/'";
+/// This release leaves a volume out if the image has files at its path.
+const PROBES_IMAGES: Release = Release::Own(8);
 
-/// Sees the executors of frameworks with `checkpoint`, and the path at each volume's creation.
-pub fn check_rollback(
-    agent: &RecoveredSlave,
-    checkpointed: &[Resource],
+/// The agent that runs, and what it has stored.
+pub struct Predecessor<'a> {
+    /// Where it has answered, if it has.
+    pub answered: Option<&'a str>,
+    pub build: &'a Build,
+    pub found: &'a RecoveredState,
+    pub executors: &'a Executors,
+}
+
+pub async fn check(
+    flags: &AgentFlags,
     isolation: &Isolation,
-    target: Release,
+    predecessor: Predecessor<'_>,
+    rollback_to: Option<Release>,
     report: &Report,
 ) {
-    if target > LAST_THAT_SKIPS {
+    let resources = predecessor.found.resources.iter();
+    let created = resources.filter_map(|one| Volume::of(&json(proto::json::to_string(one))));
+    let created: Vec<Volume> = created.collect();
+
+    let is_ours = matches!(predecessor.build, Build::Ours { .. });
+    let may_skip = rollback_to.map_or(!is_ours, |target| target <= PROBES_IMAGES);
+    let Some(stored) = predecessor.found.slave.as_ref().filter(|_| may_skip) else {
         return;
+    };
+
+    // Only the running agent knows the tasks of frameworks without `checkpoint`.
+    let listed = match predecessor.answered {
+        Some(address) => {
+            let server = peers::server(Daemon::Agent, address);
+            peers::ask(Workload::read(&server, stored.id.as_str())).await
+        }
+        None => None,
+    };
+    let listed = listed.unwrap_or_default();
+    let hides_tasks = lacks_executors(&listed, stored, predecessor.executors);
+    let workloads = [listed, checkpointed(stored)];
+    let groups = Vec::from_iter(workloads.iter().flat_map(skipped_volumes::groups));
+    if hides_tasks {
+        tell_of_unseen(&created, &groups, report);
     }
 
-    let has_parent_volumes = isolation.has("volume/sandbox_path");
-    let mut skipped = BTreeSet::new();
-    for (id, path) in checkpointed.iter().filter_map(id_and_path) {
-        if !is_mountable(path) {
-            skipped.insert((id, path, RENAME));
+    let default_container = flags.containerizer.default_container_info.as_ref();
+    let agent = Agent {
+        has_parent_volumes: isolation.has("volume/sandbox_path"),
+        default_container: default_container
+            .map_or(Value::Null, |info| json(proto::json::to_string(&**info))),
+    };
+    let skipped = groups.iter().flat_map(|group| group.skipped(&agent));
+
+    match rollback_to {
+        None => warn_before_switch(skipped.collect(), predecessor.build, report),
+        Some(target) if target <= LAST_THAT_SKIPS => {
+            // An operator may stop the database before the check.
+            let idle = created.iter().filter_map(Skipped::by_path);
+            warn_before_rollback(skipped.chain(idle), target, report);
+        }
+        Some(_) => {
+            let used = groups.iter().flat_map(Group::volumes);
+            warn_of_absolute_paths(used.chain(&created), report);
         }
     }
+}
 
-    for executor in agent.frameworks.iter().flat_map(|one| &one.executors) {
-        let Some(info) = &executor.info else {
-            continue;
+fn json(text: String) -> Value {
+    text.parse().unwrap_or_default()
+}
+
+/// The running executors and tasks of frameworks with `checkpoint`.
+fn checkpointed(agent: &RecoveredSlave) -> Workload {
+    let mut workload = Workload::default();
+    for run in checkpoints::runs(agent) {
+        let infos = run.tasks().filter_map(|task| task.info.as_ref());
+        let tasks = infos.flat_map(|info| serde_json::from_str(&proto::json::to_string(info)));
+        workload.tasks.extend(tasks);
+
+        let info = run.own_executor().map(proto::json::to_string);
+        if let Some(executor) = info.and_then(|info| serde_json::from_str(&info).ok()) {
+            let key = (agent.id.to_string(), run.key.0, run.key.1);
+            workload.executors.insert(key, executor);
+        }
+    }
+    workload
+}
+
+/// Whether a password or an ACL hides a running executor that has no checkpoint either.
+fn lacks_executors(listed: &Workload, agent: &RecoveredSlave, running: &Executors) -> bool {
+    let mut unstored = running.iter().filter(|(_, process)| !process.checkpoint);
+    unstored.any(|((framework_id, executor_id), _)| {
+        let key = (
+            agent.id.to_string(),
+            framework_id.clone(),
+            executor_id.clone(),
+        );
+        !listed.executors.contains_key(&key)
+    })
+}
+
+fn tell_of_unseen(created: &[Volume], groups: &[Group<'_>], report: &Report) {
+    let used = groups.iter().flat_map(Group::volumes);
+    let used: BTreeSet<&str> = used.map(|volume| volume.id.as_str()).collect();
+    let unseen = created.iter().filter(|one| !used.contains(one.id.as_str()));
+
+    if let count @ 1.. = unseen.count() {
+        report.not_checked(format!(
+            "whether tasks without `checkpoint` use {count} persistent volume(s), because the \
+             agent hides those tasks from this check: run `mesos migrate plan`"
+        ));
+    }
+}
+
+fn warn_before_switch(skipped: BTreeSet<Skipped>, build: &Build, report: &Report) {
+    // The checkpoints do not say which program wrote them.
+    let condition = match build {
+        Build::Unknown => "if Apache Mesos started its task: ",
+        _ => "",
+    };
+    for volume in skipped {
+        report.warn(format!("{condition}{}", volume.warning()));
+    }
+}
+
+fn warn_before_rollback(skipped: impl Iterator<Item = Skipped>, target: Release, report: &Report) {
+    let skipped: BTreeSet<_> = skipped.map(|one| (one.id, one.path, one.cause)).collect();
+    for (id, path, cause) in skipped {
+        let remedy = match cause {
+            Cause::ExecutorInDocker => "first move its custom executor out of Docker",
+            Cause::Path => "first change its container_path to a name without '/'",
+            Cause::NoParentVolumes => "add volume/sandbox_path to --isolation",
+            Cause::SamePath => "first give each volume of its executor its own path",
         };
-
-        for (id, path) in resources_of(executor, info).filter_map(id_and_path) {
-            let Some(remedy) = remedy(executor, info, path, has_parent_volumes) else {
-                continue;
-            };
-            skipped.insert((id, path, remedy));
-        }
-    }
-
-    for (id, path, remedy) in skipped {
         report.warn(format!(
             "rollback: {} does not mount the persistent volume '{}' at '{}', so new tasks \
              would run without its data: {remedy}",
@@ -61,42 +165,18 @@ pub fn check_rollback(
     }
 }
 
-/// Those of a running executor and of its tasks.
-fn resources_of<'a>(
-    executor: &'a RecoveredExecutor,
-    info: &'a ExecutorInfo,
-) -> impl Iterator<Item = &'a Resource> {
-    let running = executor.runs.iter().filter(|run| !run.completed);
-    running.flat_map(|run| {
-        let tasks = run.tasks.iter().filter_map(|task| task.info.as_ref());
-        tasks
-            .flat_map(|task| &task.resources)
-            .chain(&info.resources)
-    })
-}
+fn warn_of_absolute_paths<'a>(volumes: impl Iterator<Item = &'a Volume>, report: &Report) {
+    let absolute = volumes.filter(|volume| volume.path.starts_with('/'));
+    let absolute: BTreeSet<_> = absolute.map(|one| (&one.id, &one.path)).collect();
 
-/// `None` unless the resource is a persistent volume.
-fn id_and_path(resource: &Resource) -> Option<(&str, &str)> {
-    let disk = resource.disk.as_ref()?;
-    let id = &disk.persistence.as_ref()?.id;
-    Some((id, &disk.volume.as_ref()?.container_path))
-}
-
-/// `None` if every release mounts the volume.
-fn remedy(
-    executor: &RecoveredExecutor,
-    info: &ExecutorInfo,
-    path: &str,
-    has_parent_volumes: bool,
-) -> Option<&'static str> {
-    let kind = info.container.as_ref().map(|container| container.r#type());
-    if kind == Some(container_info::Type::Docker) && !executor.generated_for_command_task {
-        Some("first move its custom executor out of Docker")
-    } else if !is_mountable(path) {
-        Some(RENAME)
-    } else if info.r#type() == executor_info::Type::Default && !has_parent_volumes {
-        Some("add volume/sandbox_path to --isolation")
-    } else {
-        None
+    for (id, path) in absolute {
+        report.warn(format!(
+            "rollback: {} does not mount the persistent volume '{}' at the absolute path '{}' if \
+             the image has files there, so new tasks would run without its data: check the image, \
+             or first change its container_path to a relative path",
+            PROBES_IMAGES.name(),
+            id.escape_debug(),
+            path.escape_debug()
+        ));
     }
 }

@@ -11,12 +11,20 @@ use stout::Release;
 use super::report::{Finding, Severity};
 use crate::migrate::build::Build;
 use crate::migrate::fleet::Machine;
+use crate::workload::{Volume, elements, is_within};
 
-/// A running task, as if it were launched again in the same place.
+/// A task or an executor, as if it were launched again in the same place.
+#[derive(Clone, Copy)]
 pub struct Launch<'a> {
     pub container: &'a Value,
     pub health_check: &'a Value,
     pub user: &'a str,
+    /// Its persistent volumes, if the leader shows them.
+    pub volumes: &'a [Volume],
+    /// It is a task that runs. Any other launch may never be repeated, so it causes no problem.
+    pub is_certain: bool,
+    /// It is the executor of a task group, which runs no program of its framework.
+    pub is_default_executor: bool,
     /// It is in a task group, or has a custom executor.
     pub has_own_executor: bool,
     pub agent: Option<&'a Machine>,
@@ -24,19 +32,25 @@ pub struct Launch<'a> {
     pub leader: Option<&'a Machine>,
 }
 
+/// `text` names the effect and the remedy.
+pub fn finding(severity: Severity, cause: &'static str, text: &str) -> Finding {
+    let verb = match severity {
+        Severity::Problem => "fail",
+        _ => "may fail",
+    };
+    Finding::new(
+        severity,
+        format!("these tasks {verb} at their next launch: {text}"),
+    )
+    .with_cause("next_launch", cause)
+}
+
 pub fn check(launch: &Launch<'_>) -> Vec<Finding> {
-    let (fails, may_fail) = (Severity::Problem, Severity::Warning);
-    let finding = |severity, cause, text: &str| {
-        let verb = if severity == fails {
-            "fail"
-        } else {
-            "may fail"
-        };
-        Finding::new(
-            severity,
-            format!("these tasks {verb} at their next launch: {text}"),
-        )
-        .with_cause("next_launch", cause)
+    let may_fail = Severity::Warning;
+    let fails = if launch.is_certain {
+        Severity::Problem
+    } else {
+        may_fail
     };
     let unsupported = [
         (
@@ -57,8 +71,15 @@ pub fn check(launch: &Launch<'_>) -> Vec<Finding> {
             "read_only_volume",
             "since Mesos 1.7, they cannot write to their RO volumes",
         ),
+        (
+            launch.has_volume_in_image(),
+            may_fail,
+            "volume_over_image",
+            "a persistent volume with an absolute path is mounted over what their image has there. \
+             If they need those files, use another container_path",
+        ),
     ];
-    let is_confined = launch.switches_user() && !launch.is_docker();
+    let is_confined = launch.switches_user() && !launch.is_docker() && !launch.is_default_executor;
     let has_image = launch.images().next().is_some();
     let guarded = [
         // Only a network with the port mapper uses the mappings, and its configuration is on the agent.
@@ -121,10 +142,6 @@ fn is_on(guard: Guard, daemon: Option<&Machine>) -> bool {
     !disabled.is_some_and(|disabled| disabled.contains(&guard))
 }
 
-fn elements(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
 impl Launch<'_> {
     fn flag(&self, name: &str) -> Option<&str> {
         self.agent?.flag(name)
@@ -134,7 +151,7 @@ impl Launch<'_> {
         self.container["type"] == "DOCKER"
     }
 
-    fn switches_user(&self) -> bool {
+    pub fn switches_user(&self) -> bool {
         self.user != "root" && self.flag("switch_user") != Some("false")
     }
 
@@ -151,6 +168,13 @@ impl Launch<'_> {
         of_volumes
             .chain([&self.container["mesos"]["image"]])
             .filter(|image| image.is_object())
+    }
+
+    fn has_volume_in_image(&self) -> bool {
+        let sandbox = self.flag("sandbox_directory").unwrap_or_default();
+        let is_in_image =
+            |volume: &Volume| volume.path.starts_with('/') && !is_within(&volume.path, sandbox);
+        (self.is_docker() || self.has_rootfs()) && self.volumes.iter().any(is_in_image)
     }
 
     fn covers_host_path(&self) -> bool {
@@ -250,6 +274,9 @@ mod tests {
             container,
             health_check,
             user,
+            volumes: &[],
+            is_certain: true,
+            is_default_executor: false,
             has_own_executor: false,
             agent: Some(agent),
             leader: None,
@@ -353,6 +380,9 @@ mod tests {
                 container: &Value::Null,
                 health_check,
                 user: "web",
+                volumes: &[],
+                is_certain: true,
+                is_default_executor: false,
                 has_own_executor: true,
                 agent: None,
                 leader,

@@ -81,6 +81,7 @@ pub struct TaskName<'a> {
     pub framework_name: &'a str,
     pub agent_id: &'a str,
     pub hostname: Option<&'a str>,
+    pub has_ended: bool,
 }
 
 #[derive(Default, Serialize)]
@@ -242,10 +243,11 @@ fn print_finding(finding: &Finding, affected: &Affected<'_>, most: usize) -> Res
         });
     let tasks = affected.tasks.iter().map(|task| {
         format!(
-            "{} of framework '{}' on {}",
+            "{} of framework '{}' on {}{}",
             task.id,
             task.framework_name,
-            task.hostname.unwrap_or(task.agent_id)
+            task.hostname.unwrap_or(task.agent_id),
+            if task.has_ended { " (ended)" } else { "" }
         )
     });
     machines

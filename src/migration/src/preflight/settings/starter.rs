@@ -3,47 +3,23 @@
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt as _;
 
-use launch::program::Call;
+use daemon::forks::Daemon;
 
-use super::{Finding, Settings, TIMEOUT};
+use super::{Finding, Settings};
+use crate::preflight::systemd::{Unit, systemctl};
 
 /// Set by the wrapper to the names of the variables that it was started with.
 const INHERITED: &str = "INIT_WRAPPER_INHERITED";
 
-/// What `systemctl show` prints about a service.
-struct Unit(String);
-
-fn systemctl(arguments: &[&str]) -> Option<String> {
-    let output = Call::new("systemctl")
-        .args(arguments)
-        .timeout(TIMEOUT)
-        .run()
-        .ok()?;
-    output.status.success().then(|| output.text())
-}
-
 impl Unit {
     /// The packages' unit, if this is its main process.
     fn of(pid: u32, role: &str) -> Option<Unit> {
-        let names: &[&str] = if role == "master" {
-            &["mesos-master"]
+        let daemon = if role == "master" {
+            Daemon::Master
         } else {
-            &["mesos-slave", "mesos-agent"]
+            Daemon::Agent
         };
-        let mut units = names
-            .iter()
-            .filter_map(|name| systemctl(&["show", name]).map(Unit));
-        units.find(|unit| {
-            unit.values(&["MainPID"])
-                .any(|main| main.parse() == Ok(pid))
-        })
-    }
-
-    fn values(&self, properties: &[&str]) -> impl Iterator<Item = &str> {
-        let lines = self.0.lines().filter_map(|line| line.split_once('='));
-        lines
-            .filter(move |(name, _)| properties.contains(name))
-            .map(|(_, value)| value)
+        Unit::of_packages(daemon).find(|unit| unit.value("MainPID").parse() == Ok(pid))
     }
 
     /// Its drop-ins and environment files. Old versions of systemd use the singular.

@@ -1,0 +1,262 @@
+"""The plan and `mesos-preflight` name what a switch would take away: data in skipped volumes, privileges, and closed routes."""
+
+import contextlib
+import json
+import re
+import subprocess
+
+import pytest
+
+from harness import cluster as clusters
+from harness import http, messages, privileges
+from harness.batch import Batch
+from harness.cluster import BIN_DIR, plain_environment
+from harness.guarded import mapped, sandbox_path, with_volumes
+from harness.linux_agent import linux_agent
+from harness.own_cluster import OwnCluster
+from harness.persistent_volumes import RESOURCES, volume
+from harness.preflight import preflight
+from harness.sim_agent import SimAgent
+from harness.tasks import command_task
+from harness.waiting import eventually
+from suites.migration.support.migrate import Migrate, of_machines, of_tasks
+
+pytestmark = [
+    pytest.mark.ours_only("the checks are ours"),
+    pytest.mark.needs("mesos", "mesos-migrate", "mesos-preflight", *clusters.Cluster.HELPERS),
+]
+SLEEP = "exec sleep 1000"
+PRIVATE_TMP = with_volumes(mapped("private", "/var/tmp"))
+IN_DOCKER = {"type": "DOCKER", "docker": {"image": "db"}}
+APPC = {"type": "MESOS", "mesos": {"image": {"type": "APPC", "appc": {"name": "a"}}}}
+NO_AGENT = ["--master=127.0.0.1:1", "--ip=127.0.0.1", "--port=0", f"--launcher_dir={BIN_DIR}"]
+
+
+def start(batch, name, disks=(), executor=None, command=SLEEP, user=None, **more):
+    """Creates the volumes, and launches a task. An executor without a command makes it a pod."""
+
+    def operations(offer):
+        task = command_task(name, offer, {"value": command} | ({"user": user} if user else {}), **more)
+        task["resources"] += disks
+        launch = {"type": "LAUNCH", "launch": {"task_infos": [task]}}
+        created = list(disks)
+
+        if executor is not None:
+            own = executor.get("resources", [])
+            created += own
+            info = executor | {"executor_id": {"value": f"of-{name}"}, "framework_id": offer["framework_id"]}
+            info["resources"] = [*messages.resources(0.1, 32, 1, role="dev"), *own]
+            if "command" in executor:
+                del task["command"]
+                task["executor"] = info
+            else:
+                group = {"executor": info | {"type": "DEFAULT"}, "task_group": {"tasks": [task]}}
+                launch = {"type": "LAUNCH_GROUP", "launch_group": group}
+        return [{"type": "CREATE", "create": {"volumes": created}}] * bool(created) + [launch]
+
+    batch.accept(operations)
+
+
+def running(batch, *names):
+    assert {one["state"] for one in batch.wait(names, ["TASK_RUNNING"])} == {"TASK_RUNNING"}
+
+
+def skipped(texts):
+    """Where the data of each volume is."""
+    pattern = r"volume '(\w+)' is not mounted at .* then in (.*)\. The next .*runbooks/volume-data.md$"
+    return dict(pair for text in texts for pair in re.findall(pattern, text))
+
+
+def plan_of(tmp_path, master, **options):
+    return Migrate(tmp_path, master).report("plan", **options)
+
+
+@pytest.fixture
+def simulated(daemons):
+    """A genuine master, and a framework whose tasks run at once."""
+    flags = {"registry": "in_memory", "allocation_interval": "50ms"}
+    master = daemons(clusters.OracleMaster(flags=flags)).start()
+    reserved = [messages.scalar("disk", 100, role="dev")]
+    agent = SimAgent(master.address, reserved=reserved, task_reply="TASK_RUNNING")
+    with contextlib.closing(agent.register()):
+        yield master.address, Batch(master.address, "apps", user="web")
+
+
+@pytest.mark.parametrize("checkpoint", [True, False])
+def test_both_name_the_volumes_that_apaches_agent_skips(daemons, tmp_path, checkpoint):
+    site = OwnCluster(daemons, agent_class=clusters.OracleAgent, resources=RESOURCES)
+    batch = Batch(site.master.address, "db", checkpoint=checkpoint)
+    start(batch, "command", [volume("outer", "db"), volume("inner", "db/wal"), volume("deep", "a/b")])
+    start(batch, "pod", [volume("grouped")], executor={})
+    running(batch, "command", "pod")
+
+    expected = {"inner": "the volume 'outer'", "deep": "its sandbox", "grouped": "its sandbox"}
+    assert skipped(of_machines(plan_of(tmp_path, site.master.address), "warning")) == expected
+
+    place = {"port": site.agent.port, "directory": site.agent.directory}
+    successor = clusters.OurAgent(site.master.address, {"resources": RESOURCES}, **place)
+    flags = [*successor.arguments(), "--reconfiguration_policy=additive"]
+    flags = [flag for flag in flags if not flag.startswith("--work_dir=")]
+    command = [BIN_DIR / "mesos-preflight", "-ojson", "agent", f"--work_dir={site.agent.work_dir}"]
+    done = subprocess.run([*command, *flags], capture_output=True, env=plain_environment(), check=False)
+    assert skipped(json.loads(done.stdout)["warnings"]) == expected, done
+
+
+def test_preflight_says_if_the_agent_hides_tasks_without_checkpoint_that_may_have_volumes(daemons):
+    acls = {"view_frameworks": [{"principals": {"type": "ANY"}, "users": {"type": "NONE"}}]}
+    site = OwnCluster(daemons, resources=RESOURCES, acls=json.dumps(acls))
+
+    def warnings(name, checkpoint):
+        batch = Batch(site.master.address, name, checkpoint=checkpoint)
+        start(batch, name, [volume(name, "a/b")])
+        running(batch, name)
+        return str(preflight("--rollback-to=1.11", site.agent.process.pid, status=0)["warning"])
+
+    assert "not checked: whether tasks without" not in warnings("stored", checkpoint=True)
+    assert "without `checkpoint` use 1 persistent volume" in warnings("hidden", checkpoint=False)
+
+
+@privileges.needs(privileges.USERS)
+def test_our_agent_gets_no_such_warning_but_the_plan_names_a_pod_with_mixed_users(daemons, tmp_path):
+    site = OwnCluster(daemons, resources=RESOURCES)
+    site.agent.directory.chmod(0o755)
+    batch = Batch(site.master.address, "db", user="root")
+    start(batch, "command", [volume("deep", "a/b")])
+    start(batch, "own-volume", [volume("own")], executor={}, user="nobody")
+    for name, user in (("mixed", "nobody"), ("same", "root")):
+        container = with_volumes(sandbox_path("PARENT", "data", "data"))
+        start(batch, name, executor={"resources": [volume(name)]}, user=user, container=container)
+    running(batch, "command", "own-volume", "mixed", "same")
+
+    plan = plan_of(tmp_path, site.master.address)
+    assert of_tasks(plan) == {"pod_users": ["mixed"]}
+    assert skipped(of_machines(plan, "warning")) == {}
+    assert "volume" not in str(preflight(site.agent.process.pid, status=0)["warning"])
+
+
+def test_a_rollback_to_0_8_warns_of_absolute_paths(daemons):
+    site = OwnCluster(daemons, resources=RESOURCES)
+    disks = [volume("absolute", "/var/lib/db"), volume("relative", "a/b")]
+    Batch(site.master.address, "db").accept(lambda _: [{"type": "CREATE", "create": {"volumes": disks}}])
+
+    def named():
+        found = preflight("--rollback-to=0.8", site.agent.process.pid, status=0)["warning"]
+        return [text.split("'")[1] for text in found if "at the absolute path" in text]
+
+    assert eventually(named, 60, "a volume is named", 0.5) == ["absolute"]
+
+
+def test_the_plan_names_volumes_over_images_and_those_of_an_executor_in_docker(simulated, tmp_path):
+    master, batch = simulated
+    start(batch, "covers", [volume("a", "/var/lib/db")], container=IN_DOCKER)
+    start(batch, "plain", [volume("b")], container=IN_DOCKER)
+    executor = {"command": {"value": "run"}, "container": IN_DOCKER, "resources": [volume("c")]}
+    start(batch, "custom", executor=executor)
+    running(batch, "covers", "plain", "custom")
+
+    plan = plan_of(tmp_path, master)
+    assert of_tasks(plan) == {"volume_over_image": ["covers"]}
+    expected = {"a": "its container, or on the host", "c": "its sandbox"}
+    assert skipped(of_machines(plan, "warning")) == expected
+
+
+def test_a_custom_executors_container_causes_only_warnings(simulated, tmp_path):
+    master, batch = simulated
+    start(batch, "custom", executor={"command": {"value": "run"}, "container": APPC})
+    start(batch, "pod", executor={"container": PRIVATE_TMP})
+    running(batch, "custom")
+
+    # The simulated agent starts no group. Its executor runs no program that could need sudo.
+    eventually(lambda: len(http.get_json(master, "/tasks")["tasks"]) == 2, 60, "the pod is listed")
+    expected = {"appc_image": ["custom"], "image_setuid": ["custom"], "staging": ["pod"]}
+    assert of_tasks(plan_of(tmp_path, master)) == expected
+
+
+def test_ended_tasks_and_executors_cause_only_warnings_and_a_job_is_listed_once(daemons, tmp_path):
+    site = OwnCluster(daemons, agent_class=clusters.OracleAgent)
+    batch = Batch(site.master.address, "nightly", checkpoint=False)
+    for run in ("first", "second"):
+        batch.launch([run], "true", container=APPC, name="report")
+        batch.wait([run])
+    start(batch, "custom", executor={"command": {"value": "true"}, "container": APPC})
+    batch.wait(["custom"])
+    eventually(lambda: not site.agent.state()["frameworks"], 60, "the executors have ended")
+
+    (finding,) = [one for one in plan_of(tmp_path, site.master.address)["findings"] if one["cause"] == "appc_image"]
+    assert sorted((task["name"], task["has_ended"]) for task in finding["tasks"]) == [("custom", True), ("report", True)]
+
+
+@privileges.needs(privileges.MOUNTS)
+@pytest.mark.parametrize("build", ["upstream", "ours"])
+def test_both_name_the_guard_that_the_default_container_triggers(tmp_path, build):
+    with linux_agent(target=build, default_container_info=json.dumps(PRIVATE_TMP)) as site:
+        names = {user: site.launch(SLEEP, user=user) for user in ("nobody", "root")}
+        running(site.batch, *names.values())
+        assert of_tasks(plan_of(tmp_path, site.agent.master)) == {"volume_setuid": [names["nobody"]]}
+
+        (runtime_dir,) = {path.parents[2] for path in site.agent.directory.rglob("containers/*/config")}
+
+        def notes(*flags):
+            places = [f"--work_dir={tmp_path}", f"--runtime_dir={runtime_dir}"]
+            found = preflight("agent", *NO_AGENT, *places, *flags, status=0)["warning"]
+            return [text for text in found if "at the next launch" in text]
+
+        def files():
+            return {path: path.lstat().st_ctime_ns for path in runtime_dir.rglob("*")}
+
+        before = files()
+        (note,) = notes()
+        assert f"of task '{names['nobody']}': Setuid" in note and "'volume_setuid'" in note
+        assert notes("--disabled_guards=volume_setuid") == []
+        assert files() == before
+
+
+def routes(texts):
+    """Whether the proxy is named, and the routes that the firewall leaves open."""
+    proxy = [text for text in texts if "MESOS_AGENT_PROXY=false" in text]
+    assert len(proxy) < 2 and all("/agent-proxy" in text and "/task-command" in text for text in proxy)
+    rules = "".join(text for text in texts if "--firewall_rules leaves" in text)
+    return bool(proxy), sorted(re.findall(r"/master(/[\w-]+)", rules))
+
+
+def served(master):
+    processes = http.get_json(master.address, "/help?format=json")["processes"]
+    return {one["name"] for process in processes if process["id"] == "master" for one in process["endpoints"]}
+
+
+def test_both_name_the_routes_that_apaches_master_lacks(daemons, tmp_path):
+    rules = json.dumps({"disabled_endpoints": {"paths": ["/master/teardown", "/doctor"]}})
+    flags = {"registry": "in_memory", "firewall_rules": rules}
+    theirs = daemons(clusters.OracleMaster(flags=flags)).start()
+    ours = daemons(clusters.OurMaster(flags=flags)).start()
+    expected = (True, sorted(served(ours) - served(theirs) - {"/doctor"}))
+    assert "/kill-task" in expected[1]
+
+    for master in (theirs, ours):
+        assert routes(of_machines(plan_of(tmp_path, master.address), "warning")) == expected
+    assert routes(preflight(ours.process.pid, status=0)["warning"]) == expected
+    assert routes(preflight("--rollback-to=1.11", ours.process.pid, status=0)["warning"]) == (False, [])
+
+
+def test_a_closed_proxy_gets_a_warning_only_before_a_rollback_that_reopens_it(daemons, tmp_path):
+    master = daemons(clusters.OurMaster(environment={"MESOS_AGENT_PROXY": "false"})).start()
+    assert of_machines(plan_of(tmp_path, master.address), "warning") == {}
+
+    def names_proxy(*options):
+        return "/agent-proxy" in str(preflight(*options, master.process.pid, status=0)["warning"])
+
+    assert not names_proxy() and not names_proxy("--rollback-to=1.11")
+    assert names_proxy("--rollback-to=0.8")
+
+
+@privileges.needs(privileges.MOUNTS)
+@pytest.mark.parametrize(("files", "warnings"), [(5, 0), (95, 2)])
+def test_preflight_warns_if_only_inodes_would_start_a_collection(tmp_path, files, warnings):
+    images = {"image_disk_headroom": 0.1, "image_disk_watch_interval": {"nanoseconds": 10**11}}
+    flags = [f"--work_dir={tmp_path}", f"--docker_store_dir={tmp_path}", f"--image_gc_config={json.dumps(images)}"]
+    fill = f"mount -t tmpfs -o size=10m,nr_inodes=100 none $0; cd $0; mkdir slaves $(seq {files})"
+    command = ["unshare", "--mount", "sh", "-ec", f'{fill}; exec "$@"', tmp_path]
+    command += [BIN_DIR / "mesos-preflight", "-ojson", "agent", *NO_AGENT, *flags]
+
+    found = json.loads(subprocess.check_output(command, env=plain_environment()))["warnings"]
+    assert sum("of its inodes" in text for text in found) == warnings, found

@@ -1,0 +1,94 @@
+//! What our master serves that Apache's does not, to whoever can reach its port.
+
+use proto::mesos::internal::Firewall;
+
+/// The routes that `--agent_proxy=false` closes. `/task-command` stays, but without the command.
+const OF_AGENT_PROXY: [&str; 2] = ["/agent-proxy", "/task-command"];
+
+/// The routes below `/master` that Apache Mesos 1.11.0 lacks. A test compares them with `/help`.
+/// The rule for `/metrics/snapshot` also closes `/metrics/prometheus`, and the masters need
+/// `/replica/identity` for each other.
+const ADDED: [&str; 8] = [
+    "/agent-events",
+    "/agent-proxy",
+    "/doctor",
+    "/explain-offers",
+    "/kill-task",
+    "/launching-tasks",
+    "/removed-agents",
+    "/task-command",
+];
+
+const AGENT_PROXY: &str = "Mesos in Rust's master serves the agents' sandboxes through \
+    /agent-proxy and the tasks' commands through /task-command, also to users whom a firewall keeps \
+    away from the agents. The package closes both at a switch from Apache Mesos or a fork, if \
+    mesos-init-wrapper starts the master. Otherwise, set MESOS_AGENT_PROXY=false to close them. All \
+    masters, including those that you add later, need the same value";
+
+/// The arguments are the master's `--agent_proxy` and `--firewall_rules`.
+pub fn warnings(has_agent_proxy: bool, rules: Option<&Firewall>) -> Vec<String> {
+    let proxy = has_agent_proxy.then(|| AGENT_PROXY.to_owned());
+    let firewall = rules.and_then(|rules| left_open(has_agent_proxy, rules));
+    proxy.into_iter().chain(firewall).collect()
+}
+
+fn left_open(has_agent_proxy: bool, rules: &Firewall) -> Option<String> {
+    let disabled = rules.disabled_endpoints.as_ref();
+    let disabled = disabled.map_or(&[][..], |endpoints| &endpoints.paths);
+    let served = ADDED
+        .iter()
+        .filter(|route| has_agent_proxy || !OF_AGENT_PROXY.contains(route));
+    let open = served.filter(|route| !disabled.iter().any(|rule| closes(rule, route)));
+    let open: Vec<String> = open.map(|route| format!("/master{route}")).collect();
+
+    let kills = open.iter().any(|path| path.ends_with("/kill-task"));
+    let effect = if kills {
+        " (/kill-task ends tasks)"
+    } else {
+        ""
+    };
+    (!open.is_empty()).then(|| {
+        format!(
+            "--firewall_rules leaves these routes open, which Apache Mesos lacks: {}{effect}. Add \
+             those that you want to close",
+            open.join(", ")
+        )
+    })
+}
+
+/// As in the master, a rule can omit `/master`, and further slashes do not matter.
+fn closes(rule: &str, route: &str) -> bool {
+    let segments: Vec<&str> = rule.split('/').filter(|part| !part.is_empty()).collect();
+    matches!(segments[..], [name] | ["master", name] if route.strip_prefix('/') == Some(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rules(paths: &[&str]) -> Firewall {
+        let json = serde_json::json!({ "disabled_endpoints": { "paths": paths } });
+        proto::json::from_str(json.to_string().as_bytes()).unwrap()
+    }
+
+    #[test]
+    fn a_master_without_the_proxy_and_without_rules_gets_no_warning() {
+        assert_eq!(warnings(false, None), [""; 0]);
+        assert_eq!(warnings(true, None), [AGENT_PROXY]);
+    }
+
+    #[test]
+    fn a_rule_closes_a_route_in_every_spelling_that_the_master_accepts() {
+        let names_kill = |rule: &str| {
+            let found = warnings(false, Some(&rules(&[rule])));
+            found.concat().contains("/kill-task")
+        };
+        for rule in ["/master/kill-task", "kill-task", "//master//kill-task/"] {
+            assert!(!names_kill(rule), "{rule}");
+        }
+        for rule in ["/master/teardown", "/master", "/files/kill-task", ""] {
+            assert!(names_kill(rule), "{rule}");
+        }
+        assert_eq!(warnings(false, Some(&rules(&ADDED))), [""; 0]);
+    }
+}

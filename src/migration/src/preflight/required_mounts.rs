@@ -1,0 +1,183 @@
+//! What `RequiresMountsFor` in the packages' units would do on this machine.
+//!
+//! It makes systemd mount every file system that is defined at or above a path, even with `noauto`,
+//! and keeps the daemon down if that fails. It follows no symbolic link.
+
+mod fstab;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use daemon::forks::Daemon;
+use linux::mounts::{self, Mount};
+use stout::Release;
+
+use super::Report;
+use super::mounts::quote;
+use super::systemd::Unit;
+
+/// The path in the packages' units.
+const PACKAGED: &str = "/var/lib/mesos";
+
+/// The first release whose units have that setting.
+const FIRST_THAT_REQUIRES: Release = Release::Own(8);
+
+const MANUAL: &str = "docs/reference/requirements.md#disks";
+
+/// Checks one daemon's unit. `work_dir` is its flag, if it has one.
+pub fn check(
+    daemon: Daemon,
+    work_dir: Option<&str>,
+    rollback_to: Option<Release>,
+    report: &mut Report,
+) {
+    // An entry that the target's unit leaves alone must not hold up a rollback.
+    if rollback_to.is_some_and(|target| target < FIRST_THAT_REQUIRES) {
+        return;
+    }
+    let Ok(table) = mounts::table() else {
+        return report.not_checked("/etc/fstab, because the mount table cannot be read");
+    };
+
+    let unit = service(daemon);
+    let required = required_paths(unit.as_ref());
+    check_unused(&required, &table, report);
+
+    let real = work_dir.and_then(|path| Path::new(path).canonicalize().ok());
+    if let Some((unit, real)) = unit.zip(real) {
+        advise_drop_in(&unit, &required, &real, &table, report);
+    }
+}
+
+/// `mesos-preflight --fstab`: the unused entries for both units, whether or not a daemon runs.
+pub fn check_fstab(report: &mut Report) -> std::io::Result<()> {
+    let units = [Daemon::Master, Daemon::Agent].map(service);
+    let required = units.iter().flat_map(|unit| required_paths(unit.as_ref()));
+    check_unused(&required.collect(), &mounts::table()?, report);
+    Ok(())
+}
+
+fn service(daemon: Daemon) -> Option<Unit> {
+    Unit::of_packages(daemon).find(|unit| unit.file().is_some())
+}
+
+/// The directories whose mounts the unit requires, once our package is installed.
+fn required_paths(unit: Option<&Unit>) -> BTreeSet<PathBuf> {
+    let named = unit.map_or("", |unit| unit.value("RequiresMountsFor"));
+
+    // The operator's own unit takes the place of the package's.
+    let is_own = unit
+        .and_then(Unit::file)
+        .is_some_and(|file| file.starts_with("/etc/"));
+    let paths = named
+        .split_whitespace()
+        .chain((!is_own).then_some(PACKAGED));
+
+    let above = paths.flat_map(|path| Path::new(path).ancestors());
+    let below_root = above.filter(|path| path.is_absolute() && path.parent().is_some());
+    below_root.map(Path::to_owned).collect()
+}
+
+fn check_unused(required: &BTreeSet<PathBuf>, table: &[Mount], report: &mut Report) {
+    let entries = fstab::read();
+    let has_systemd = Path::new("/run/systemd/system").is_dir();
+
+    // systemd resolves a link in an entry, which then belongs to another path.
+    for path in required.iter().filter(|path| !has_link(path)) {
+        let entry = entries.iter().find(|entry| entry.is_for(path));
+        if is_mounted(table, path, entry) || !has_files(path) {
+            continue;
+        }
+        let Some(origin) = origin(path, entry) else {
+            continue;
+        };
+
+        let text = format!(
+            "{} has data, and {origin} is not mounted. The package's systemd unit would mount it \
+             over that data, or not start if the disk is gone: remove it and run `systemctl \
+             daemon-reload`, or move the data to that disk ({MANUAL})",
+            quote(path)
+        );
+        // Another init system does not use the unit.
+        if has_systemd {
+            report.problem(text);
+        } else {
+            report.warn(text);
+        }
+    }
+}
+
+/// What defines a mount at `path`, if anything does.
+fn origin(path: &Path, entry: Option<&fstab::Entry>) -> Option<String> {
+    match entry {
+        Some(entry) => Some(format!("its entry in line {} of /etc/fstab", entry.line)),
+        None => {
+            let unit = Unit::named(path.to_str()?)?;
+            Some(format!("its mount unit {}", unit.file()?))
+        }
+    }
+}
+
+fn has_link(path: &Path) -> bool {
+    path.canonicalize().is_ok_and(|real| real != path)
+}
+
+/// A directory that this user cannot read may have some.
+fn has_files(path: &Path) -> bool {
+    match path.read_dir() {
+        Ok(mut entries) => entries.next().is_some(),
+        Err(error) => error.kind() == std::io::ErrorKind::PermissionDenied,
+    }
+}
+
+/// An agent binds its work directory over itself, which hides an unused entry until the next boot.
+fn is_mounted(table: &[Mount], path: &Path, entry: Option<&fstab::Entry>) -> bool {
+    let may_mirror = entry.is_none_or(fstab::Entry::may_show_the_same_directory);
+    let mut at_path = table.iter().filter(|mount| mount.target == path);
+    at_path.any(|mount| may_mirror || !is_self_bind(table, mount))
+}
+
+fn is_self_bind(table: &[Mount], mount: &Mount) -> bool {
+    let parent = table.iter().find(|other| other.id == mount.parent);
+    parent.is_some_and(|parent| parent.id != mount.id && mount.mirrors(parent))
+}
+
+fn advise_drop_in(
+    unit: &Unit,
+    required: &BTreeSet<PathBuf>,
+    work_dir: &Path,
+    table: &[Mount],
+    report: &Report,
+) {
+    let disks = table.iter().filter(|mount| {
+        work_dir.starts_with(&mount.target)
+            && mount.target.parent().is_some()
+            && !is_self_bind(table, mount)
+    });
+    let mut unawaited = disks
+        .map(|mount| mount.target.as_path())
+        .filter(|target| !required.contains(*target) && !is_mounted_early(target));
+
+    if let Some(disk) = unawaited.next_back() {
+        let name = unit.value("Id");
+        report.warn(format!(
+            "{name} does not wait for the mount {}, so after a boot the daemon can start without \
+             its data: run `systemctl edit {name}`, and add RequiresMountsFor={} under [Unit] \
+             ({MANUAL})",
+            quote(disk),
+            quote(work_dir)
+        ));
+    }
+}
+
+/// Every ordinary service waits for the local entries without `nofail` and `noauto`.
+fn is_mounted_early(target: &Path) -> bool {
+    let unit = target.to_str().and_then(Unit::named);
+    unit.filter(|unit| unit.file().is_some())
+        .is_some_and(|unit| is_awaited_by_local_fs(&unit))
+}
+
+fn is_awaited_by_local_fs(mount: &Unit) -> bool {
+    let has_target = |list: &str| list.split(' ').any(|name| name == "local-fs.target");
+    has_target(mount.value("Before")) && mount.values(&["RequiredBy", "WantedBy"]).any(has_target)
+}
