@@ -161,6 +161,6 @@ def test_with_rpms_the_playbook_stops_at_a_problem_and_at_a_failed_gate(start, t
     fleet.play("migrate", **settings)
     assert set(builds(fleet).values()) == {"ours"}
     first.run("sed -i 2d /usr/local/sbin/systemctl; systemctl stop mesos-slave")
-    assert "it will be started without a check" in fleet.play("rollback", "-v", **settings)
+    assert "only a link in its --work_dir can stop" in fleet.play("rollback", "-v", **settings)
     assert set(builds(fleet).values()) == {"theirs"}
     assert not list(tmp_path.rglob("made"))

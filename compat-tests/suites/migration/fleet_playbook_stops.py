@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.ours_only("the playbook is ours"), *long_with(ANSIBLE)
 SSH = """#!/bin/bash
 host=${*: -2:1} command=${*: -1}
 case $command in
-  *DIRECTION=*machine.sh\\ check*) echo "names: $host.example.com" ;;
+  *DIRECTION=*machine.sh\\ check*) echo "names: $host.example.com"; echo "ok       all is well"; echo "warning  of $host" ;;
   *DIRECTION=*machine.sh\\ unregistered*) echo "the log of $host"; exit 1 ;;
   *DIRECTION=*machine.sh\\ switch*) echo "$host" >>switched; [ "$host switch" != "$DROP" ] || exit 255 ;;
   *DIRECTION=*machine.sh\\ confirm*) [ "$host confirm" != "$DROP" ] || exit 255 ;;
@@ -80,6 +80,13 @@ def test_the_next_run_repeats_the_gate_and_takes_the_leader_last(tmp_path):
     assert switched == ["m2", "m1"] and not gate.exists()
     assert output.count("Verify the snapshot") == 3
     assert "WARNING: from the plan" in output and "Set mesos_canary=true" in output
+
+
+def test_the_warnings_of_preflight_are_shown_before_the_first_change_and_do_not_stop_it(tmp_path):
+    output, switched = play(tmp_path, ["m1"], ["a1"], fails=False)
+    before = output.partition("Install the package")[0]
+    assert "warning  of m1" in before and "warning  of a1" in before and "all is well" not in output
+    assert switched == ["m1", "a1"]
 
 
 def test_batches_begin_with_one_agent_and_stay_within_a_rack(tmp_path):

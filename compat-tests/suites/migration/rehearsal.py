@@ -176,7 +176,10 @@ def test_the_rehearsal_fails_with_0_5_0_in_our_place(boot, daemons, files):
 @needs_ansible
 @long
 def test_the_playbook_migrates_from_apache_and_rolls_back(fleet):
-    from_apache(*fleet(LAYOUTS))
+    cluster, databases = fleet(LAYOUTS)
+    # The genuine agent derives its --work_dir, so the layout with a link cannot give it the real path.
+    cluster.variables["mesos_ignore_linked_work_dir"] = True
+    from_apache(cluster, databases)
 
 
 @needs_ansible

@@ -106,6 +106,7 @@ class ByPlaybook:
         self.master = master
         self.agents = agents
         self.fleet = Fleet(directory, packages, "deb", [master], [*agents])
+        self.variables: dict[str, Any] = {"mesos_batches": [1, "100%"], "mesos_canary": True, "mesos_stable_seconds": 3}
 
     def start(self, build: str) -> None:
         package = self.packages / f"{build}.deb"
@@ -119,8 +120,7 @@ class ByPlaybook:
 
     def play(self, name: str, build: str, *options: str, status: int = 0) -> str:
         package = str(self.packages / f"{build}.deb")
-        variables: dict[str, Any] = {"mesos_batches": [1, "100%"], "mesos_canary": True, "mesos_stable_seconds": 3}
-        return self.fleet.play(name, *options, status=status, mesos_package=package, mesos_rollback_package=package, **variables)
+        return self.fleet.play(name, *options, status=status, mesos_package=package, mesos_rollback_package=package, **self.variables)
 
     def switch(self, name: str, build: str) -> None:
         self.play(name, build)

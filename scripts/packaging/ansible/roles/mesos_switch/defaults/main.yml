@@ -10,5 +10,6 @@ mesos_register_seconds: 120
 mesos_batches: [1, 10%]
 mesos_rack_attribute: rack
 mesos_ignore_plan_problems: false
+mesos_ignore_linked_work_dir: false
 mesos_canary: false
 mesos_canary_options: []

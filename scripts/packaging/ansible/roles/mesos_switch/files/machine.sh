@@ -8,10 +8,14 @@
 #
 # DIRECTION is migrate or rollback, DAEMON master or agent, PACKAGE the path of a .deb or .rpm file, and SERVICE the daemon's systemd unit.
 # AGENT_SERVICE is the unit of the machine's agent, if it has one. A process is stable once it has run for STABLE_SECONDS.
+# If IGNORE_LINK is not empty, a symbolic link in --work_dir does not stop a rollback.
 set -eu
 export LC_ALL=C
 cache=${PACKAGE%/*}
 preflight=$cache/mesos-preflight
+wrapper=$cache/mesos-init-wrapper
+# The problem with which Apache Mesos would empty the agent's mounted volumes.
+linked='--work_dir has a symbolic link'
 # The PID of the daemon that `switch` has started.
 started=$cache/$DAEMON.pid
 
@@ -40,7 +44,7 @@ case $PACKAGE in
   *.deb)
     name=$(dpkg-deb --field "$PACKAGE" Package) version=$(dpkg-deb --field "$PACKAGE" Version)
     installed_version() { dpkg-query --show --showformat='${Status} ${Version}\n' "$name" 2>/dev/null | sed -n 's/.* ok installed //p'; }
-    unpack_preflight() { dpkg-deb --fsys-tarfile "$PACKAGE" | tar -xO ./usr/bin/mesos-preflight; }
+    unpack() { dpkg-deb --fsys-tarfile "$PACKAGE" | tar -xO "./usr/bin/$1"; }
     install_package() {
       # yum refuses this by itself.
       if [ "$DIRECTION" = migrate ] && hides_mounts && dpkg --compare-versions "$version" lt "$(installed_version)"; then
@@ -58,11 +62,11 @@ case $PACKAGE in
   *)
     name=$(rpm -qp --queryformat '%{NAME}' "$PACKAGE") version=$(rpm -qp --queryformat '%{VERSION}-%{RELEASE}' "$PACKAGE")
     installed_version() { rpm -q --queryformat '%{VERSION}-%{RELEASE}' "$name" || true; }
-    unpack_preflight() {
+    unpack() {
       if command -v cpio >/dev/null; then
-        rpm2cpio "$PACKAGE" | cpio -i --quiet --to-stdout ./usr/bin/mesos-preflight
+        rpm2cpio "$PACKAGE" | cpio -i --quiet --to-stdout "./usr/bin/$1"
       else
-        rpm2archive - <"$PACKAGE" | tar -xzO ./usr/bin/mesos-preflight
+        rpm2archive - <"$PACKAGE" | tar -xzO "./usr/bin/$1"
       fi
     }
     # Our package obsoletes clusterd's, so the package manager refuses that one while ours is installed. Between the two
@@ -133,16 +137,20 @@ release() {
 # Our agents up to 0.5 hide the volumes of running tasks, unless the mounts exist that mesos-preflight demands.
 hides_mounts() { release | grep -qx '0[.][1-5]'; }
 
+is_apache() { release | grep -q '^1[.]'; }
+
 is_before_1_11() { release | grep -Eqx '1[.]([0-9]|10)'; }
 
-# The program is kept, because rolling back one daemon removes or replaces it before the machine's other daemon is checked.
+# The program and the wrapper are kept, because rolling back one daemon removes or replaces them before the machine's other daemon is checked.
 fetch_preflight() {
   if [ "$DIRECTION" = migrate ]; then
-    unpack_preflight >"$preflight.part" && [ -s "$preflight.part" ] || fail "The package has no mesos-preflight: is it the rollback package?"
+    unpack mesos-preflight >"$preflight.part" && [ -s "$preflight.part" ] || fail "The package has no mesos-preflight: is it the rollback package?"
+    unpack mesos-init-wrapper >"$wrapper"
   elif is_installed && [ -e "$preflight" ]; then
     return
   elif [ -e /usr/bin/mesos-preflight ]; then
     cp /usr/bin/mesos-preflight "$preflight.part"
+    cp /usr/bin/mesos-init-wrapper "$wrapper"
   else
     [ -e "$preflight" ] || fail "This machine was not migrated, and its Mesos is not $version"
     return
@@ -151,9 +159,10 @@ fetch_preflight() {
   mv "$preflight.part" "$preflight"
 }
 
-# Uses the settings under /etc.
+# Uses the settings under /etc. A wrapper without --print would start the agent.
 check_stopped_agent() {
-  /usr/bin/mesos-init-wrapper agent --print | bash -c '
+  grep -qs -e --print "$wrapper" || { echo "The settings of $SERVICE cannot be read without our mesos-init-wrapper"; return 2; }
+  bash "$wrapper" agent --print | bash -c '
     while IFS= read -r -d "" record; do
       case $record in
         "argument "*) set -- "$@" "${record#* }" ;;
@@ -163,10 +172,34 @@ check_stopped_agent() {
     exec "$0" "$@"' "$preflight" "--rollback-to=$(release)" agent
 }
 
+# Fails only for a link that would lose data. Any other problem may be why the agent is stopped, and must not prevent its rollback.
+check_link() {
+  status=0
+  if [ -n "$pid" ]; then
+    found=$("$preflight" "--rollback-to=$(release)" "$pid") || status=$?
+  else
+    found=$(check_stopped_agent) || status=$?
+  fi
+  printf '%s\n' "$found"
+  [ -z "${IGNORE_LINK:-}" ] || return 0
+  if printf '%s\n' "$found" | grep -q "^PROBLEM.*$linked"; then fail_for_link "Apache Mesos would empty the volumes of $SERVICE"; fi
+  # A check that has not seen the work directory proves nothing.
+  if [ $status -gt 1 ] || printf '%s\n' "$found" | grep -q "^PROBLEM.*'work_dir' is required"; then
+    fail_for_link "The --work_dir of $SERVICE cannot be checked for a symbolic link"
+  fi
+}
+
+fail_for_link() {
+  fail "$1. Set --work_dir to its real path or, in an emergency, mesos_ignore_linked_work_dir=true"
+}
+
 # The master's package also replaces the agent, which may restart at any time.
 check_agent_beside_master() {
-  if [ "$DIRECTION $DAEMON" = "rollback master" ] && [ -n "${AGENT_SERVICE:-}" ] && hides_mounts && ! is_installed; then
+  if [ "$DIRECTION $DAEMON" != "rollback master" ] || [ -z "${AGENT_SERVICE:-}" ] || is_installed; then return; fi
+  if hides_mounts; then
     found=$(DAEMON=agent SERVICE=$AGENT_SERVICE; find_stable_daemon; run_preflight '^$') || fail "$found"
+  elif is_apache; then
+    found=$(DAEMON=agent SERVICE=$AGENT_SERVICE; find_stable_daemon; check_link) || fail "$found"
   fi
 }
 
@@ -177,6 +210,9 @@ run_preflight() {
     if [ "$DIRECTION $DAEMON" = "rollback agent" ] && hides_mounts; then
       # Its tasks may still run.
       check_stopped_agent || fail "mesos-preflight does not let $SERVICE switch"
+    elif [ "$DIRECTION $DAEMON" = "rollback agent" ] && is_apache; then
+      echo "$SERVICE is not running: only a link in its --work_dir can stop the rollback"
+      check_link
     else
       echo "$SERVICE is not running: it will be started without a check"
     fi
@@ -195,8 +231,10 @@ run_preflight() {
   fi
   printf '%s\n' "$found"
   problems=$(printf '%s\n' "$found" | grep '^PROBLEM' || true)
-  if [ $status = 1 ] && [ -n "$problems" ] && ! printf '%s\n' "$problems" | grep -Evq "$1"; then
-    echo "The playbook's order of steps solves these problems."
+  if [ $status = 1 ] && [ -n "$problems" ] && ! printf '%s\n' "$problems" | grep -Evq "$1${IGNORE_LINK:+|$linked}"; then
+    echo "The playbook's order of steps solves these problems${IGNORE_LINK:+, or mesos_ignore_linked_work_dir accepts them}."
+  elif printf '%s\n' "$problems" | grep -q -e "$linked" && [ -z "${IGNORE_LINK:-}" ]; then
+    fail_for_link "mesos-preflight does not let $SERVICE switch"
   elif [ $status != 0 ]; then
     fail "mesos-preflight does not let $SERVICE switch"
   fi
@@ -216,6 +254,7 @@ case $1 in
     is_installed || rehearsal=$(install_package rehearse 2>&1 </dev/null) || fail "The package manager would not install $name $version: $rehearsal" ;;
   switch)
     find_stable_daemon
+    [ -e "$preflight" ] || fetch_preflight
     run_preflight '^$'
     check_agent_beside_master
     if ! is_installed; then

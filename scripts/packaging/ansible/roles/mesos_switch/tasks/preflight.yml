@@ -43,6 +43,13 @@
     msg: "{{ switch_checks.results | map(attribute='stdout_lines') | flatten }}"
     verbosity: "{{ 0 if ansible_check_mode else 1 }}"
 
+- name: Show the warnings of mesos-preflight
+  ansible.builtin.debug:
+    msg: "{{ switch_warnings }}"
+  vars:
+    switch_warnings: "{{ switch_checks.results | map(attribute='stdout_lines') | flatten | select('match', 'warning |PROBLEM ') | list }}"
+  when: switch_warnings | length > 0 and not ansible_check_mode and ansible_verbosity == 0
+
 - name: Note the daemons that are not finished
   ansible.builtin.set_fact:
     switch_pending: "{{ switch_checks.results | rejectattr('stdout_lines', 'contains', 'finished') | map(attribute='switch_daemon') | list }}"
