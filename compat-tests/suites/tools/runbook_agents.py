@@ -152,13 +152,17 @@ def test_a_renamed_agent_gets_its_former_id_back(site):
     site.write("/etc/mesos-slave/hostname", "agent1.prod.example", "agent1")
     site.run(POWER_FAILURE + "systemctl start mesos-agent", "agent1")
     site.wait_finding("agent_id_changed", former)
+    short_lived = site.agent_id("agent1")
 
     with site.runbook("agent-lost", "The agent has a new ID") as page:
-        page.confirm("mesos agent drain AGENT --wait=10m", AGENT=site.agent_id("agent1"))
+        page.confirm("mesos agent drain AGENT --wait=10m", AGENT=short_lived)
         site.run("rm /etc/mesos-slave/hostname", "agent1")
         site.run(page.script("relink").replace("FORMER_ID", former), "agent1")
         site.run(POWER_FAILURE + "systemctl start mesos-agent", "agent1")
         assert site.agent_id("agent1") == former
+
+        site.wait_finding("dead_agents", short_lived)
+        page.confirm("mesos agent gone ID", ID=short_lived)
         site.ledger.launch()
 
 
