@@ -195,7 +195,11 @@ def disk(request, stack, tmp_path):
 
 def start_waiting_task(site, tmp_path):
     """It ends when the returned file exists."""
-    site.batch.start("job", f"until [ -e {tmp_path}/go ]; do sleep 0.2; done")
+    command = {"value": f"until [ -e {tmp_path}/go ]; do sleep 0.2; done"}
+
+    # The harness ends leftover executors by this path, which a separate work directory lacks.
+    marker = {"name": "AGENT_DIRECTORY", "value": f"{site.agent.directory}/"}
+    site.batch.start("job", command | {"environment": {"variables": [marker]}})
     return tmp_path / "go"
 
 
