@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
+use guards::sandbox_writer;
 use launch::environment as process_environment;
 use launch::log::{self, Severity};
 use nix::sys::signal::{SigSet, Signal};
@@ -36,13 +37,16 @@ where
     };
     let flags: &F = &flags;
     guards::inherit();
-    match set_up_logging(flags.as_ref()).and_then(|()| run(flags, environment)) {
+    sandbox_writer::start();
+    let status = match set_up_logging(flags.as_ref()).and_then(|()| run(flags, environment)) {
         Ok(status) => status,
         Err(Failed(text)) => {
-            eprintln!("{text}");
+            sandbox_writer::print(format!("{text}\n"));
             1
         }
-    }
+    };
+    sandbox_writer::finish();
+    status
 }
 
 fn set_up_logging(flags: &LoggingFlags) -> Result<(), Failed> {

@@ -1,7 +1,8 @@
 //! What keeps a task from being more than its user.
 //!
 //! Answers for: the guards that `--disabled_guards` switches off ([`Guard`]), and the one way in which a privileged
-//! program touches what lies beneath a directory that a task or an image can shape ([`Held`]).
+//! program touches what lies beneath a directory that a task or an image can shape ([`Held`]). It also keeps a
+//! sandbox that hangs from blocking an executor ([`sandbox_writer`]).
 //!
 //! Does not answer for: authentication (crate `security`) and access control lists (crate `authorizer`).
 //!
@@ -10,6 +11,7 @@
 
 mod beneath;
 mod core_files;
+pub mod sandbox_writer;
 mod switches;
 
 pub use beneath::{Held, is_refusal, within};

@@ -4,7 +4,6 @@
 //! Upstream: glog, as `src/logging/logging.cpp` sets it up.
 
 use std::fmt::Arguments;
-use std::io::Write;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -32,8 +31,7 @@ pub fn write(severity: Severity, file: &str, line: u32, text: Arguments<'_>) {
         return;
     }
     let line = format_line(severity, file, line, SystemTime::now(), text);
-    // Nobody can be told that standard error is gone.
-    let _ = std::io::stderr().write_all(line.as_bytes());
+    guards::sandbox_writer::print(line);
 }
 
 fn format_line(severity: Severity, file: &str, line: u32, now: SystemTime, text: Arguments<'_>) -> String {

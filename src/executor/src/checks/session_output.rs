@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use guards::Held;
+use guards::sandbox_writer::{self, TEXT_PATIENCE};
 use launch::{info, warning};
 use proto::mesos::ContainerId;
 use proto::mesos::agent::{ProcessIo, process_io};
@@ -56,14 +57,19 @@ impl SessionOutput {
             }
         }
 
-        if !kept.is_empty()
-            && let Err(error) = Self::append(task, &kept)
-        {
-            warning!(
-                "Failed to add the check's output to the task's stderr: {}",
-                stout::strerror(&error)
-            );
+        if kept.is_empty() {
+            return;
         }
+
+        let task = task.clone();
+        sandbox_writer::run(kept.len(), TEXT_PATIENCE, move || {
+            if let Err(error) = Self::append(&task, &kept) {
+                warning!(
+                    "Failed to add the check's output to the task's stderr: {}",
+                    stout::strerror(&error)
+                );
+            }
+        });
     }
 
     fn append(task: &ContainerId, text: &str) -> io::Result<()> {

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::os::unix::fs::symlink;
 use std::path::Path;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
+use guards::sandbox_writer;
 use launch::{error, log};
 use proto::mesos::{ContainerId, TaskId};
 
@@ -15,6 +16,9 @@ use crate::checks::{Checks, Place, Report};
 use crate::net::{self, Ready};
 use crate::program::{self, ChildSignals};
 use crate::{Environment, Failed, Notice, Transport, v1};
+
+/// How long TASK_RUNNING waits for the task's link. Clients follow the link as soon as they see that status.
+const LINK_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Runs the program; gives its exit status.
 pub fn main(arguments: &[String]) -> i32 {
@@ -172,10 +176,14 @@ impl Shell {
     fn link_sandbox(&self, task: &TaskId, container: &ContainerId) {
         let target = Path::new(&self.sandbox).join("containers").join(&container.value);
         let link = Path::new("tasks").join(&task.value);
-        // An earlier task may have had this ID.
-        let _ = guards::Held::trusted(".").and_then(|sandbox| sandbox.remove(&link));
-        if let Err(error) = std::fs::create_dir_all("tasks").and_then(|()| symlink(&target, &link)) {
-            error!("Failed to link '{}' to '{}': {}", link.display(), target.display(), stout::strerror(&error));
-        }
+        sandbox_writer::run(0, LINK_PATIENCE, move || replace_link(&link, &target));
+    }
+}
+
+fn replace_link(link: &Path, target: &Path) {
+    // An earlier task may have had this ID.
+    let _ = guards::Held::trusted(".").and_then(|sandbox| sandbox.remove(link));
+    if let Err(error) = std::fs::create_dir_all("tasks").and_then(|()| symlink(target, link)) {
+        error!("Failed to link '{}' to '{}': {}", link.display(), target.display(), stout::strerror(&error));
     }
 }

@@ -20,6 +20,7 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::pin::pin;
 use std::time::Duration;
 
+use guards::sandbox_writer;
 use nix::sys::signal::{SigSet, Signal};
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Interest};
@@ -65,7 +66,14 @@ pub fn serve() -> io::Result<()> {
 
     let result = runtime.block_on(serve_requests(control.into(), credentials));
     runtime.shutdown_background();
+    sandbox_writer::finish();
     result
+}
+
+/// Standard error is in the sandbox. If that hangs, the executor's other connections must go on.
+fn log(text: &str) {
+    sandbox_writer::start();
+    sandbox_writer::print(format!("mesos-tls-relay: {text}\n"));
 }
 
 async fn serve_requests(control: OwnedFd, credentials: Credentials) -> io::Result<()> {
@@ -81,8 +89,7 @@ async fn serve_requests(control: OwnedFd, credentials: Credentials) -> io::Resul
         let credentials = credentials.clone();
         connections.spawn(async move {
             if let Err(error) = relay(request, &credentials).await {
-                // Unlike `eprintln`, this does not panic on a full disk.
-                let _ = writeln!(io::stderr(), "mesos-tls-relay: {error}");
+                log(&error.to_string());
             }
         });
     }

@@ -4,7 +4,7 @@
 //! restarted agent waits. The files are therefore loaded ahead of the next handshake, and a
 //! handshake that has waited too long uses the previous ones.
 
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
@@ -163,8 +163,8 @@ fn renew(
                 }
                 Err(error) => {
                     if last_attempt.is_none() {
-                        let text = "mesos-tls-relay: Keeping the previous certificate, key and CAs";
-                        let _ = writeln!(io::stderr(), "{text}: {error}");
+                        let text = "Keeping the previous certificate, key and CAs";
+                        super::log(&format!("{text}: {error}"));
                     }
                     failed = Some((found, began));
                 }

@@ -1,0 +1,115 @@
+"""The built-in executors signal their tasks and send statuses while their sandboxes take no writes."""
+
+import contextlib
+import re
+
+import pytest
+
+from harness import docker_tasks, dockerd, messages, privileges, small_disks
+from harness.batch import Batch
+from harness.docker_tasks import docker_daemon  # noqa: F401
+from harness.guarded import mapped
+from harness.tasks import command_task
+from harness.waiting import eventually
+
+pytestmark = pytest.mark.ours_only("the executors of 1.11.0 wait for their log")
+NEEDS_MOUNTS = privileges.needs(privileges.MOUNTS)
+NEEDS_DOCKER = pytest.mark.skipif(bool(docker_tasks.REASON), reason=str(docker_tasks.REASON))
+CAPABILITIES = [{"type": "MULTI_ROLE"}, {"type": "TASK_KILLING_STATE"}]
+
+
+class Site:
+    """An agent whose sandboxes, but not its checkpoints, are on a disk of their own."""
+
+    def __init__(self, cluster, signs):
+        self.cluster = cluster
+        self.disk = cluster.agent.work_dir / "slaves"
+        self.batch = Batch(cluster.master.address, "frozen", capabilities=CAPABILITIES)
+        #: A directory on a healthy disk, where tasks show what happened to them.
+        self.signs = signs
+
+    def launch(self, kind, name, command, **more):
+        if kind == "docker":
+            more["container"] = docker_tasks.container([mapped(self.signs, str(self.signs))])
+
+        def operations(offer):
+            task = command_task(name, offer, command, **more)
+            if kind != "group":
+                return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
+
+            executor = {"type": "DEFAULT", "executor_id": {"value": name}}
+            executor["framework_id"] = offer["framework_id"]
+            executor["resources"] = messages.resources(0.1, 32, 32, role="dev")
+            group = {"executor": executor, "task_group": {"tasks": [task]}}
+            return [{"type": "LAUNCH_GROUP", "launch_group": group}]
+
+        self.batch.accept(operations)
+        self.batch.wait([name], ["TASK_RUNNING"])
+
+    def kill(self, name):
+        self.batch.scheduler.kill(name, self.cluster.agent_id)
+
+    def until(self, condition, what):
+        eventually(lambda: self.batch.pump() or condition(), 60, what)
+
+    def stderr(self, name):
+        (file,) = self.disk.glob(f"*/frameworks/*/executors/{name}/runs/latest/stderr")
+        return file.read_text()
+
+
+@pytest.fixture
+def site(request, start_cluster, tmp_path):
+    flags = {}
+    if request.node.callspec.params.get("kind") == "docker":
+        request.getfixturevalue("docker_daemon")
+        flags = {"containerizers": "docker,mesos", "docker_socket": dockerd.SOCKET}
+
+    made = Site(start_cluster(**flags), tmp_path)
+    with small_disks.ext4(made.disk), contextlib.closing(made.batch.scheduler):
+        yield made
+
+
+@NEEDS_MOUNTS
+@pytest.mark.parametrize("kind", ["command", "group", pytest.param("docker", marks=NEEDS_DOCKER)])
+def test_a_task_is_killed_and_its_log_is_complete_after_the_thaw(site, kind):
+    # The task itself writes nothing to its sandbox, or it could not react.
+    trap = f"trap 'touch {site.signs}/terminated' TERM; touch {site.signs}/ready"
+    command = f"exec 2>/dev/null; {trap}; while :; do sleep 0.1; done"
+    site.launch(kind, "t", command, kill_policy={"grace_period": {"nanoseconds": 3600 * 10**9}})
+    site.until((site.signs / "ready").exists, "the task handles its signal")
+
+    with small_disks.frozen(site.disk):
+        before = site.stderr("t")
+        site.kill("t")
+        site.until((site.signs / "terminated").exists, "the task has SIGTERM")
+        site.batch.wait(["t"], ["TASK_KILLING"])
+        assert site.stderr("t") == before
+
+    site.until(lambda: re.search("Received kill(Task)? for task", site.stderr("t")), "the log")
+
+
+@NEEDS_MOUNTS
+@pytest.mark.parametrize("kind", ["command", "group"])
+def test_the_end_of_a_task_is_reported(site, kind):
+    site.launch(kind, "t", f"until test -e {site.signs}/go; do sleep 0.1; done")
+
+    with small_disks.frozen(site.disk):
+        (site.signs / "go").touch()
+        site.batch.finish(["t"])
+
+    site.until(lambda: "exited with status 0" in site.stderr("t"), "the last line is written")
+
+
+def test_lines_keep_their_order_with_the_output_of_the_task(start_cluster):
+    cluster = start_cluster()
+    command = "trap 'echo stopping >&2; exit' TERM; echo started >&2; sleep 600 & wait"
+    batch = Batch(cluster.master.address, "order")
+    with contextlib.closing(batch.scheduler):
+        batch.start("ordered", command)
+        (file,) = cluster.agent.work_dir.glob("slaves/*/*/*/executors/ordered/runs/latest/stderr")
+        eventually(lambda: "started" in file.read_text(), 60, "the task handles its signal")
+        batch.scheduler.kill("ordered", cluster.agent_id)
+        batch.wait(["ordered"], ["TASK_KILLED"])
+
+    lines = "Starting task|^started|Sending SIGTERM|^stopping|Command exited"
+    assert re.findall(lines, file.read_text(), re.M) == lines.replace("^", "").split("|")
