@@ -21,6 +21,7 @@ pub use self::error::StartError;
 pub use self::start::start;
 use crate::flags::MasterFlags;
 use crate::plan::{self, Machine, Plan};
+use crate::registrar::Storage;
 use crate::shell::{Ended, Handle};
 
 /// How long a terminated master waits for ZooKeeper to remove its candidacy.
@@ -47,13 +48,23 @@ async fn run(flags: &Loaded<MasterFlags>, plan: Plan, log: LogControl) -> Result
     tokio::spawn(running.reload.on(hangups));
     tokio::select! {
         ended = &mut running.ended => Ok(ended.unwrap_or(Ended::Stopped).to_string()),
+        // A failed replica votes again only after a restart. Until then, the next master that stops would end the quorum.
+        error = running.storage.failed() => {
+            resign(running.resign, running.ended).await;
+            Ok(format!("The replica of the log has failed: {error}"))
+        }
         signal = signals.receive() => {
-            if let Some(resign) = running.resign {
-                resign.notify_one();
-                let _ = tokio::time::timeout(RESIGN_TIMEOUT, running.ended).await;
-            }
+            resign(running.resign, running.ended).await;
             Ok(daemon::signals::die_of(signal).text)
         }
+    }
+}
+
+/// Leaves the election, so that the next leader need not wait for this master's session to expire.
+async fn resign(election: Option<Arc<Notify>>, ended: tokio::task::JoinHandle<Ended>) {
+    if let Some(election) = election {
+        election.notify_one();
+        let _ = tokio::time::timeout(RESIGN_TIMEOUT, ended).await;
     }
 }
 
@@ -63,6 +74,8 @@ pub struct Running {
     pub node: Node,
     /// The way into its loop.
     pub handle: Handle,
+    /// Where its registry is.
+    storage: Storage,
     /// What SIGHUP reads again.
     pub reload: Reload,
     /// See [`crate::election::Election::resign`]; `None` without `--zk`.

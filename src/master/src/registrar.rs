@@ -10,7 +10,7 @@ use master_core::ids::Ticket;
 use master_core::registrar::{LogOptions, MAX_DIFFERENCES};
 use master_core::registry::{Contents, RegistryOperation};
 use proto::mesos::MasterInfo;
-use state_store::{Log, LogStatus};
+use state_store::{Log, LogError, LogStatus};
 use tokio::sync::mpsc;
 
 use self::term::Term;
@@ -28,6 +28,16 @@ pub enum Storage {
     Memory,
     /// This master, and as many others as the log's quorum allows.
     Log { log: Log, fetch_timeout: stout::Duration, store_timeout: stout::Duration },
+}
+
+impl Storage {
+    /// Completes when this master's replica can store nothing more.
+    pub async fn failed(&self) -> LogError {
+        match self {
+            Storage::Memory => std::future::pending().await,
+            Storage::Log { log, .. } => log.failed().await,
+        }
+    }
 }
 
 /// How long reading and writing take.

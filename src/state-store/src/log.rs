@@ -49,12 +49,14 @@ pub enum LogError {
 }
 
 /// What metrics and operators may ask.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub struct LogStatus {
     /// Whether this replica votes.
     pub recovered: bool,
     /// How many members the network has, this one included.
     pub ensemble_size: usize,
+    /// The write that failed. The replica is silent from then on.
+    pub failure: Option<LogError>,
 }
 
 /// The time between two elections on this log; who was elected in an earlier one may not write any more.
@@ -106,7 +108,7 @@ impl Log {
         let (storage, restored) = opened.map_err(|error| LogError::Storage(Arc::new(error)))?;
         let started_empty = restored.status() == proto::mesos::internal::log::metadata::Status::Empty;
         let (commands, inbox) = mpsc::unbounded_channel();
-        let (published, status) = watch::channel(LogStatus { recovered: false, ensemble_size: 1 });
+        let (published, status) = watch::channel(LogStatus { recovered: false, ensemble_size: 1, failure: None });
         let replica = actor::spawn(node, &config, storage, restored, (inbox, release), done, published)
             .map_err(|error| LogError::Process(Arc::new(error)))?;
         Ok(Self { commands, status, replica, started_empty })
@@ -153,6 +155,13 @@ impl Log {
     /// Waits until the replica votes: before that its log may be behind.
     pub async fn recovered(&self) -> Result<(), LogError> {
         self.status.clone().wait_for(|status| status.recovered).await.map(|_| ()).map_err(|_| LogError::Closed)
+    }
+
+    /// Waits until a write has failed, and returns its error. A slow write is no failure, and neither is one into the reserve.
+    pub async fn failed(&self) -> LogError {
+        let mut status = self.status.clone();
+        let failed = status.wait_for(|status| status.failure.is_some()).await;
+        failed.ok().and_then(|status| status.failure.clone()).unwrap_or(LogError::Closed)
     }
 
     async fn ask<T>(&self, command: impl FnOnce(oneshot::Sender<T>) -> Command) -> Result<T, LogError> {

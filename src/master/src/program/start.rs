@@ -146,11 +146,12 @@ async fn run_phases(
     };
     let (resign, ended) = match plan.election {
         None => (None, candidate.lead_alone(shell).await),
-        Some(url) => candidate.contend(url, &flags.election, storage, membership, shell),
+        Some(url) => candidate.contend(url, &flags.election, storage.clone(), membership, shell),
     };
     Ok(Running {
         node,
         handle,
+        storage,
         reload,
         resign,
         ended,

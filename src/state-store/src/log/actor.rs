@@ -324,7 +324,8 @@ impl Actor {
     }
 
     fn publish(&self) {
-        self.published.send_replace(LogStatus { recovered: self.recovered, ensemble_size: self.members.len() });
+        let failure = self.failure.clone();
+        self.published.send_replace(LogStatus { recovered: self.recovered, ensemble_size: self.members.len(), failure });
     }
 
     fn carry_out(&mut self, effect: Effect) {
@@ -368,6 +369,7 @@ impl Actor {
                     }
                     self.result(Err(failure));
                 }
+                self.publish();
             }
         }
     }
