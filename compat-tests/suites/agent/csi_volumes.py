@@ -127,6 +127,18 @@ def test_a_reader_starts_although_the_plugin_refuses_writers(node, tmp_path):
     assert not attempt_to_write(node, "reader", volume(access="MULTI_NODE_MULTI_WRITER") | {"mode": "RO"})[0]
 
 
+@pytest.mark.ours_only("in 1.11.0, the first task decides for all")
+@pytest.mark.parametrize("node", ["unmanaged"], indirect=True)
+@pytest.mark.parametrize("status", ["INTERNAL", "PERMISSION_DENIED"])
+def test_one_error_of_the_plugin_does_not_make_a_volume_read_only(node, tmp_path, status):
+    (tmp_path / "NodePublishVolume.once").write_text(status)
+    shared = volume(access="MULTI_NODE_MULTI_WRITER")
+    assert not attempt_to_write(node, "reader", shared | {"mode": "RO"})[0]
+    assert not (tmp_path / "NodePublishVolume.once").exists()
+
+    assert attempt_to_write(node, "writer", shared)[0]
+
+
 @pytest.mark.parametrize("node", ["unmanaged"], indirect=True)
 def test_a_reader_does_not_become_the_only_writer_of_a_volume(node):
     attempt_to_write(node, "reader", volume(access="MULTI_NODE_SINGLE_WRITER") | {"mode": "RO"})

@@ -3,6 +3,7 @@
 //! Upstream: src/csi/v1_volume_manager.cpp.
 
 mod calls;
+mod readers;
 mod records;
 mod secrets;
 mod retry;
@@ -202,7 +203,7 @@ impl Volumes {
     }
 
     /// Like `publish`, for a volume that somebody else made and attached; `given` says how it is used, unless it is in use.
-    /// If the plugin refuses a writable mount, a reader gets a read-only one. Returns where it is mounted.
+    /// If the plugin keeps refusing a writable mount, a reader gets a read-only one. Returns where it is mounted.
     pub async fn publish_given(&self, volume: &str, given: VolumeState, is_reader: bool) -> Result<PathBuf> {
         if !is_usable(volume) {
             return other(format!("'{volume}' cannot be the id of a volume"));
@@ -222,14 +223,10 @@ impl Volumes {
             secrets::refresh(state, &given);
         }
 
-        match self.bring(location, state, State::Published).await {
-            // The reader's credentials, or this machine, may have no permission to write.
-            Err(VolumeError::Plugin(refusal)) if is_reader && !state.readonly && state.state() == State::NodePublish => {
-                tracing::warn!("Failed to publish volume '{volume}' as writable, so trying read-only: {refusal}");
-                state.readonly = true;
-                self.bring(location, state, State::Published).await?;
-            }
-            published => published?,
+        if is_reader && !state.readonly {
+            self.publish_for_reader(location, state).await?;
+        } else {
+            self.bring(location, state, State::Published).await?;
         }
         Ok(location.target.clone())
     }
