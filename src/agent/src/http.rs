@@ -15,6 +15,7 @@ mod provider_configs;
 mod permissions;
 mod resource_provider;
 mod task_launch;
+mod task_volumes;
 mod validation;
 
 use std::collections::BTreeMap;
@@ -148,6 +149,7 @@ fn posted(request: &Request) -> Result<(), Response> {
 
 /// Serves everything.
 pub fn install(node: &Node, context: Arc<Context>) {
+    task_volumes::install(&context);
     let help = |text: &str| HelpText::new(text).authenticated();
     let c = context.clone();
     let api = Endpoint::new(move |request| operator::api(c.clone(), request));

@@ -45,7 +45,7 @@ mod version;
 use crate::Node;
 use crate::metrics::Metrics;
 
-pub use files::{AttachError, Authorized, FileInfo, Files, FilesError, Readable};
+pub use files::{AttachError, Authorized, Detour, FileInfo, Files, FilesError, Location, Readable};
 pub use help::HelpText;
 pub use logging::{Logging, LoggingError};
 pub use metrics::SnapshotRateLimit;

@@ -7,6 +7,7 @@
 //! Upstream: `src/files/files.cpp`.
 
 mod access;
+mod detour;
 mod endpoints;
 mod info;
 mod listed_names;
@@ -26,6 +27,7 @@ use nix::libc;
 use crate::Node;
 use crate::http::authentication::{AuthorizationFuture, Principal};
 
+pub use detour::{Detour, Location};
 pub use info::FileInfo;
 
 /// Decides whether a principal may see what is attached.
@@ -72,6 +74,7 @@ const MAX_PAGES: u64 = 16;
 pub struct Files {
     attached: Arc<RwLock<HashMap<Vec<u8>, Attached>>>,
     fallback: Arc<OnceLock<Box<Fallback>>>,
+    detours: Arc<OnceLock<Box<detour::FindDetour>>>,
     access: Arc<access::Access>,
 }
 
@@ -116,6 +119,11 @@ impl Files {
     /// has an effect.
     pub fn set_fallback(&self, find: impl Fn(&str) -> Option<(PathBuf, Option<Authorized>)> + Send + Sync + 'static) {
         self.fallback.get_or_init(|| Box::new(find));
+    }
+
+    /// `find` is asked about each request below an attached path. It must not block. Only the first call has an effect.
+    pub fn set_detours(&self, find: impl Fn(&Location) -> Option<Detour> + Send + Sync + 'static) {
+        self.detours.get_or_init(|| Box::new(find));
     }
 
     fn find(&self, virtual_path: &[u8]) -> Option<Attached> {
@@ -188,9 +196,19 @@ impl Files {
     ) -> Result<T, FilesError> {
         let found = prefixes(path).find_map(|(prefix, rest)| Some((self.find(prefix)?.path, PathBuf::from(OsStr::from_bytes(rest)))));
         let (root, rest) = found.ok_or(FilesError::NotFound)?;
-        // Persistent volumes are entries of the sandbox itself.
-        let entry = root.join(rest.iter().next().unwrap_or_default());
-        let done = self.access.run(entry, move || work(&root, &resolve(&root, &rest)?)).await;
+        let wanted = Location { root, rest };
+        let detour = self.detours.get().and_then(|find| find(&wanted));
+        let key = match &detour {
+            Some(detour) => detour.key.clone(),
+            // Other persistent volumes are entries of the sandbox itself.
+            None => wanted.root.join(wanted.rest.iter().next().unwrap_or_default()),
+        };
+
+        let access = move || {
+            let Location { root, rest } = detour.and_then(|detour| (detour.locate)()).unwrap_or(wanted);
+            work(&root, &resolve(&root, &rest)?)
+        };
+        let done = self.access.run(key, access).await;
         done.unwrap_or_else(|| Err(FilesError::Unknown("Internal failure.\n".into())))
     }
 }
