@@ -171,7 +171,8 @@ pub(crate) const TABLE: &[Row] = &[
     Row {
         old_names: &["posix/disk"],
         ..Row::new("disk/du", |c| {
-            created(disk_du::DiskDu::new(&c.config.work_dir, c.config.disk_watch_interval.to_std(), c.config.enforce_disk_quota)?)
+            let interval = c.config.disk_watch_interval.to_std();
+            created(disk_du::DiskDu::new(&c.config.work_dir, &c.config.runtime_dir, interval, c.config.enforce_disk_quota)?)
         })
     },
     Row {

@@ -31,7 +31,8 @@ stout::flags! {
         enforce_container_disk_quota: bool = false, Implemented;
         /// Make `disk/du` enforce quotas at every measurement, instead of for one sandbox or
         /// volume per `--container_disk_watch_interval`. Tasks that exceed their quota only
-        /// briefly are then killed more often. Requires `--enforce_container_disk_quota`.
+        /// briefly are then killed more often. Writes into image volumes and into the images
+        /// of nested containers then count too. Requires `--enforce_container_disk_quota`.
         fast_disk_quota_enforcement: bool = false, Implemented, since Own(5);
         /// Range of XFS project IDs for the isolator `disk/xfs`. Each sandbox and each
         /// persistent volume uses one until it is deleted.

@@ -3,6 +3,7 @@
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/posix/disk.cpp`.
 
+mod images;
 mod rounds;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -18,9 +19,10 @@ use resources::Resources;
 use stout::Bytes;
 use tokio::sync::watch;
 
+use self::images::ImageWrites;
 pub use self::rounds::Enforcement;
 use crate::error::Error;
-use crate::{ContainerId, provisioner};
+use crate::ContainerId;
 use crate::isolator::{Isolator, Limited, Processes, Update};
 
 /// A directory with a quota.
@@ -75,6 +77,10 @@ impl Container {
 #[derive(Debug, Default)]
 struct Shared {
     work_dir: PathBuf,
+    runtime_dir: PathBuf,
+    /// Whether writes into image volumes and nested containers' images can kill. With Apache Mesos they cannot, and a switch
+    /// must not end its tasks.
+    enforces_all_images: bool,
     containers: Mutex<HashMap<ContainerId, Container>>,
     /// Wakes the measuring thread when this isolator goes.
     ended: Condvar,
@@ -92,8 +98,13 @@ pub struct DiskDu(Arc<Shared>);
 
 impl DiskDu {
     /// Starts a round of measurements each `interval`.
-    pub fn new(work_dir: &Path, interval: Duration, enforcement: Enforcement) -> Result<DiskDu, String> {
-        let shared = Arc::new(Shared { work_dir: work_dir.to_owned(), ..Shared::default() });
+    pub fn new(work_dir: &Path, runtime_dir: &Path, interval: Duration, enforcement: Enforcement) -> Result<DiskDu, String> {
+        let shared = Arc::new(Shared {
+            work_dir: work_dir.to_owned(),
+            runtime_dir: runtime_dir.to_owned(),
+            enforces_all_images: enforcement == Enforcement::Fast,
+            ..Shared::default()
+        });
         let measured = Arc::downgrade(&shared);
         let thread = std::thread::Builder::new().name("disk/du".to_owned());
         thread.spawn(move || rounds::run(&measured, interval, enforcement)).map_err(|error| stout::strerror(&error))?;
@@ -115,7 +126,7 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
         Some(_) => (Vec::new(), false),
         None => return,
     };
-    let in_images = if is_sandbox { provisioner::changes(&shared.work_dir, id) } else { Vec::new() };
+    let in_images = if is_sandbox { ImageWrites::of(&shared.work_dir, &shared.runtime_dir, id) } else { ImageWrites::default() };
     let start = Instant::now();
     let used = disk_usage(path, &in_images, &excluded)
         .inspect_err(|error| tracing::error!("Checking disk usage at '{}' for container {} has failed: {error}", path.display(), id));
@@ -124,8 +135,9 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
     let Some(quota) = container.paths.get_mut(path) else { return };
     quota.took = start.elapsed();
     quota.stale_at = start + quota.took * rounds::REST_FACTOR;
-    let Ok(used) = used else { return };
-    quota.used = Some(used);
+    let Ok(usage) = used else { return };
+    quota.used = Some(usage.total);
+    let used = if shared.enforces_all_images { usage.total } else { usage.without_other_images };
     let limit = quota.limit();
     if enforce && used > limit && !quota.is_mount() {
         let limitation = ContainerLimitation {
@@ -137,17 +149,28 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
     }
 }
 
-/// Blocks that are used below `path`, which may be a link to a directory, and below `more`.
-fn disk_usage(path: &Path, more: &[PathBuf], excluded: &[PathBuf]) -> Result<Bytes, Error> {
+/// The result of one measurement.
+struct Usage {
+    total: Bytes,
+    without_other_images: Bytes,
+}
+
+/// Blocks that are used below `path`, which may be a link to a directory, and in `images`.
+fn disk_usage(path: &Path, images: &ImageWrites, excluded: &[PathBuf]) -> Result<Usage, Error> {
     let mut call = crate::host::program::Call::from(launch::program::binary("du")).args(["-k", "-s", "-0"]);
     for path in excluded {
         call = call.args(["--exclude", &launch::program::literal_pattern(&path.to_string_lossy())]);
     }
-    let output = call.args(["--"]).args([path.join("")]).args(more).run().map_err(Error::from)?;
+    let output = call.args(["--"]).args([path.join("")]).args(&images.own).args(&images.others).run().map_err(Error::from)?;
     let text = output.text();
     // Files that vanish meanwhile make `du` fail, but it gives a number all the same.
-    let kilobytes = text.split('\0').filter_map(|line| line.split_once('\t')?.0.parse().ok()).reduce(u64::saturating_add);
-    kilobytes.map(Bytes::kilobytes).ok_or_else(|| Error::program(output.stderr.trim()))
+    let lines = text.split('\0').filter_map(|line| line.split_once('\t'));
+    let sizes = lines.filter_map(|(kilobytes, path)| Some((kilobytes.parse::<u64>().ok()?, Path::new(path))));
+    let total = sizes.clone().map(|(kilobytes, _)| kilobytes).reduce(u64::saturating_add);
+    let total = total.ok_or_else(|| Error::program(output.stderr.trim()))?;
+
+    let own = sizes.filter(|(_, path)| !images.others.contains(*path)).map(|(kilobytes, _)| kilobytes).fold(0, u64::saturating_add);
+    Ok(Usage { total: Bytes::kilobytes(total), without_other_images: Bytes::kilobytes(own) })
 }
 
 /// Where the disk resources of a container are used: in the sandbox, or in the volume that they are for.
@@ -190,6 +213,11 @@ impl Isolator for DiskDu {
                 None => std::future::pending().await,
             }
         })
+    }
+
+    /// A group's tasks are killed before their executor, which may still report them.
+    fn exceeded(&self, id: &ContainerId) -> Option<ContainerLimitation> {
+        self.0.containers().get(id.root())?.exceeded.borrow().clone()
     }
 
     fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {
@@ -255,7 +283,7 @@ mod tests {
         std::fs::create_dir_all(&sandbox).unwrap();
         std::fs::write(sandbox.join("file"), vec![1; 2 << 20]).unwrap();
         let id = ContainerId::top_level("c");
-        let isolator = DiskDu::new(&sandbox, Duration::from_millis(5), Enforcement::InTurn).unwrap();
+        let isolator = DiskDu::new(&sandbox, &sandbox, Duration::from_millis(5), Enforcement::InTurn).unwrap();
         let limited = isolator.watch(&id);
         let resources = Resources::parse("disk:1", "*").unwrap();
         isolator.update(&id, &update(&sandbox, &resources)).unwrap();
@@ -275,7 +303,7 @@ mod tests {
         std::fs::create_dir_all(sandbox.join("data")).unwrap();
         std::fs::write(sandbox.join("data/file"), vec![1; 2 << 20]).unwrap();
         let id = ContainerId::top_level("c");
-        let isolator = DiskDu::new(&sandbox, Duration::from_millis(5), Enforcement::InTurn).unwrap();
+        let isolator = DiskDu::new(&sandbox, &sandbox, Duration::from_millis(5), Enforcement::InTurn).unwrap();
         let limited = isolator.watch(&id);
         let mut resources = Resources::parse("disk:1", "*").unwrap();
         resources.push(proto::json::from_str(volume.as_bytes()).unwrap());

@@ -245,6 +245,12 @@ impl Isolator for DiskXfs {
         })
     }
 
+    /// A group's tasks are killed before their executor, which may still report them.
+    fn exceeded(&self, id: &ContainerId) -> Option<ContainerLimitation> {
+        let containers = self.containers.lock();
+        containers.get(id.root())?.exceeded.borrow().clone()
+    }
+
     fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {
         self.set_quotas(id, update.resources)
     }

@@ -23,7 +23,7 @@ pub enum Enforcement {
     Off,
     /// One in each interval, so that a brief excess is noticed no more often than by Apache Mesos.
     InTurn,
-    /// All.
+    /// All, and they also count image volumes and the images of nested containers.
     Fast,
 }
 
