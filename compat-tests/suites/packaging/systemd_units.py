@@ -128,6 +128,14 @@ def test_the_packaged_unit_limits_a_task_and_leaves_it_running(start_agent):
     files = [group / "cpu.max", group / "cpu.weight", group / "memory.max", group / "memory.low", root / "memory.low"]
     assert [file.read_text().strip() for file in files] == ["60000 100000", "60"] + [str(96 << 20)] * 3
 
+    # The unit is not enabled, so systemd unloads it.
+    systemctl("stop", "mesos-slave")
+    subprocess.run(["systemd-run", "--wait", "true"], check=True)
+    assert [file.read_text().strip() for file in files[:3]] == ["60000 100000", "60", str(96 << 20)]
+    assert systemctl("is-active", "mesos_controllers.slice") == "active"
+    systemctl("start", "mesos-slave")
+    wait_for_agent()
+
     # A kill for a limit above the container's own ends one process, and the task goes on.
     (root / "memory.max").write_text(str(40 << 20))
     greedy = f"echo 0 >{group}/cgroup.procs && exec choom -n 1000 dd if=/dev/zero of=/dev/null bs=60M count=1"
