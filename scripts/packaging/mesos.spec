@@ -91,6 +91,8 @@ done
 %{add_to_python3}
 /sbin/ldconfig
 if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
+# At their next start, the units would mount an unused entry of /etc/fstab over the work directory.
+/usr/bin/mesos-preflight --fstab >&2 || true
 
 %triggerin -- python3-libs
 %{add_to_python3}

@@ -79,6 +79,17 @@ echo all is well
     assert said.endswith("all is well\n"), said
 
 
+def test_the_installation_names_an_unused_entry_of_fstab_and_succeeds(package, tmp_path):
+    script = f"""
+mkdir -p /var/lib/mesos/meta
+echo '/srv/old /var/lib/mesos none bind,noauto 0 0' >/etc/fstab
+dpkg --force-depends --force-confold --force-unsafe-io --no-triggers -i {package}
+"""
+    machine = start(tmp_path, script)
+    said = machine.communicate(timeout=300)[0]
+    assert machine.returncode == 0 and "line 1 of /etc/fstab is not mounted" in said, said
+
+
 #: What of a package of Apache Mesos matters here, with a library that says whose it is, and a program that needs it.
 THEIRS = """
 cd $(mktemp -d)

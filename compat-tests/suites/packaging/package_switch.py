@@ -16,7 +16,12 @@ proxy_is() { value=$(agent_proxy); test "${value:-default}" = $1; }
 @pytest.mark.parametrize("kind", ["deb", "rpm"])
 def test_only_a_switch_closes_the_proxy_and_upgrades_keep_each_value(run, kind):  # noqa: F811
     run(kind, PRELUDE + """
-for round in installation upgrade; do add ours; proxy_is default; done
+# The stand-in for mesos-preflight refuses the option, which must not fail the installation.
+add ours >said 2>&1
+grep fstab said
+proxy_is default
+add ours
+proxy_is default
 
 add theirs
 for round in switch upgrade; do add ours; proxy_is false; done
