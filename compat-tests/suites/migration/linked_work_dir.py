@@ -1,4 +1,4 @@
-"""With a link in `--work_dir` and a mounted volume, neither `mesos-preflight` nor the playbook allows a rollback to Apache Mesos."""
+"""A link in `--work_dir` stops a rollback to Apache Mesos while a volume is mounted."""
 
 import shutil
 import subprocess
@@ -65,7 +65,9 @@ def run(tmp_path):
 
 
 def check(work_dir, release="1.11"):
-    flags = f"--master=127.0.0.1:1 --ip=127.0.0.1 --port=0 --launcher=posix --launcher_dir={BIN_DIR}"
+    flags = (
+        f"--master=127.0.0.1:1 --ip=127.0.0.1 --port=0 --launcher=posix --launcher_dir={BIN_DIR}"
+    )
     return f"{BIN_DIR}/mesos-preflight --rollback-to={release} agent {flags} --work_dir=$PWD/{work_dir}"
 
 

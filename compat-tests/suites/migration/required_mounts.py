@@ -102,7 +102,9 @@ def test_the_form_for_packages_prints_only_an_unused_entry_or_mount_unit(machine
 
 def test_the_advised_drop_in_makes_the_unit_wait_for_a_linked_disk(machine):
     machine.write({f"{UNITS}/srv-data.mount": bind_unit("/srv/data", "")})
-    machine.run("ln -s /srv/data /var/lib/mesos; systemctl daemon-reload; systemctl start srv-data.mount")
+    machine.run(
+        "ln -s /srv/data /var/lib/mesos; systemctl daemon-reload; systemctl start srv-data.mount"
+    )
     problems, (warning,) = findings(machine)
     assert not problems and "`systemctl edit mesos-slave.service`" in warning
 

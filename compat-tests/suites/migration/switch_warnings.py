@@ -1,4 +1,4 @@
-"""The plan and `mesos-preflight` name what a switch would take away: data in skipped volumes, privileges, and closed routes."""
+"""The plan and `mesos-preflight` name the data, privileges and protection that a switch changes."""
 
 import contextlib
 import json
@@ -36,7 +36,9 @@ def start(batch, name, disks=(), executor=None, command=SLEEP, user=None, **more
     """Creates the volumes, and launches a task. An executor without a command makes it a pod."""
 
     def operations(offer):
-        task = command_task(name, offer, {"value": command} | ({"user": user} if user else {}), **more)
+        task = command_task(
+            name, offer, {"value": command} | ({"user": user} if user else {}), **more
+        )
         task["resources"] += disks
         launch = {"type": "LAUNCH", "launch": {"task_infos": [task]}}
         created = list(disks)
@@ -44,7 +46,10 @@ def start(batch, name, disks=(), executor=None, command=SLEEP, user=None, **more
         if executor is not None:
             own = executor.get("resources", [])
             created += own
-            info = executor | {"executor_id": {"value": f"of-{name}"}, "framework_id": offer["framework_id"]}
+            info = executor | {
+                "executor_id": {"value": f"of-{name}"},
+                "framework_id": offer["framework_id"],
+            }
             info["resources"] = [*messages.resources(0.1, 32, 1, role="dev"), *own]
             if "command" in executor:
                 del task["command"]
@@ -63,7 +68,9 @@ def running(batch, *names):
 
 def skipped(texts):
     """Where the data of each volume is."""
-    pattern = r"volume '(\w+)' is not mounted at .* then in (.*)\. The next .*runbooks/volume-data.md$"
+    pattern = (
+        r"volume '(\w+)' is not mounted at .* then in (.*)\. The next .*runbooks/volume-data.md$"
+    )
     return dict(pair for text in texts for pair in re.findall(pattern, text))
 
 
@@ -86,7 +93,9 @@ def simulated(daemons):
 def test_both_name_the_volumes_that_apaches_agent_skips(daemons, tmp_path, checkpoint):
     site = OwnCluster(daemons, agent_class=clusters.OracleAgent, resources=RESOURCES)
     batch = Batch(site.master.address, "db", checkpoint=checkpoint)
-    start(batch, "command", [volume("outer", "db"), volume("inner", "db/wal"), volume("deep", "a/b")])
+    start(
+        batch, "command", [volume("outer", "db"), volume("inner", "db/wal"), volume("deep", "a/b")]
+    )
     start(batch, "pod", [volume("grouped")], executor={})
     running(batch, "command", "pod")
 
@@ -98,7 +107,9 @@ def test_both_name_the_volumes_that_apaches_agent_skips(daemons, tmp_path, check
     flags = [*successor.arguments(), "--reconfiguration_policy=additive"]
     flags = [flag for flag in flags if not flag.startswith("--work_dir=")]
     command = [BIN_DIR / "mesos-preflight", "-ojson", "agent", f"--work_dir={site.agent.work_dir}"]
-    done = subprocess.run([*command, *flags], capture_output=True, env=plain_environment(), check=False)
+    done = subprocess.run(
+        [*command, *flags], capture_output=True, env=plain_environment(), check=False
+    )
     assert skipped(json.loads(done.stdout)["warnings"]) == expected, done
 
 
@@ -117,7 +128,9 @@ def test_preflight_says_if_the_agent_hides_tasks_without_checkpoint_that_may_hav
 
 
 @privileges.needs(privileges.USERS)
-def test_our_agent_gets_no_such_warning_but_the_plan_names_a_pod_with_mixed_users(daemons, tmp_path):
+def test_our_agent_gets_no_such_warning_but_the_plan_names_a_pod_with_mixed_users(
+    daemons, tmp_path
+):
     site = OwnCluster(daemons, resources=RESOURCES)
     site.agent.directory.chmod(0o755)
     batch = Batch(site.master.address, "db", user="root")
@@ -137,7 +150,9 @@ def test_our_agent_gets_no_such_warning_but_the_plan_names_a_pod_with_mixed_user
 def test_a_rollback_to_0_8_warns_of_absolute_paths(daemons):
     site = OwnCluster(daemons, resources=RESOURCES)
     disks = [volume("absolute", "/var/lib/db"), volume("relative", "a/b")]
-    Batch(site.master.address, "db").accept(lambda _: [{"type": "CREATE", "create": {"volumes": disks}}])
+    Batch(site.master.address, "db").accept(
+        lambda _: [{"type": "CREATE", "create": {"volumes": disks}}]
+    )
 
     def named():
         found = preflight("--rollback-to=0.8", site.agent.process.pid, status=0)["warning"]
@@ -182,8 +197,15 @@ def test_ended_tasks_and_executors_cause_only_warnings_and_a_job_is_listed_once(
     batch.wait(["custom"])
     eventually(lambda: not site.agent.state()["frameworks"], 60, "the executors have ended")
 
-    (finding,) = [one for one in plan_of(tmp_path, site.master.address)["findings"] if one["cause"] == "appc_image"]
-    assert sorted((task["name"], task["has_ended"]) for task in finding["tasks"]) == [("custom", True), ("report", True)]
+    (finding,) = [
+        one
+        for one in plan_of(tmp_path, site.master.address)["findings"]
+        if one["cause"] == "appc_image"
+    ]
+    assert sorted((task["name"], task["has_ended"]) for task in finding["tasks"]) == [
+        ("custom", True),
+        ("report", True),
+    ]
 
 
 @privileges.needs(privileges.MOUNTS)
@@ -192,9 +214,13 @@ def test_both_name_the_guard_that_the_default_container_triggers(tmp_path, build
     with linux_agent(target=build, default_container_info=json.dumps(PRIVATE_TMP)) as site:
         names = {user: site.launch(SLEEP, user=user) for user in ("nobody", "root")}
         running(site.batch, *names.values())
-        assert of_tasks(plan_of(tmp_path, site.agent.master)) == {"volume_setuid": [names["nobody"]]}
+        assert of_tasks(plan_of(tmp_path, site.agent.master)) == {
+            "volume_setuid": [names["nobody"]]
+        }
 
-        (runtime_dir,) = {path.parents[2] for path in site.agent.directory.rglob("containers/*/config")}
+        (runtime_dir,) = {
+            path.parents[2] for path in site.agent.directory.rglob("containers/*/config")
+        }
 
         def notes(*flags):
             places = [f"--work_dir={tmp_path}", f"--runtime_dir={runtime_dir}"]
@@ -214,14 +240,21 @@ def test_both_name_the_guard_that_the_default_container_triggers(tmp_path, build
 def routes(texts):
     """Whether the proxy is named, and the routes that the firewall leaves open."""
     proxy = [text for text in texts if "MESOS_AGENT_PROXY=false" in text]
-    assert len(proxy) < 2 and all("/agent-proxy" in text and "/task-command" in text for text in proxy)
+    assert len(proxy) < 2 and all(
+        "/agent-proxy" in text and "/task-command" in text for text in proxy
+    )
     rules = "".join(text for text in texts if "--firewall_rules leaves" in text)
     return bool(proxy), sorted(re.findall(r"/master(/[\w-]+)", rules))
 
 
 def served(master):
     processes = http.get_json(master.address, "/help?format=json")["processes"]
-    return {one["name"] for process in processes if process["id"] == "master" for one in process["endpoints"]}
+    return {
+        one["name"]
+        for process in processes
+        if process["id"] == "master"
+        for one in process["endpoints"]
+    }
 
 
 def test_both_name_the_routes_that_apaches_master_lacks(daemons, tmp_path):
@@ -235,7 +268,10 @@ def test_both_name_the_routes_that_apaches_master_lacks(daemons, tmp_path):
     for master in (theirs, ours):
         assert routes(of_machines(plan_of(tmp_path, master.address), "warning")) == expected
     assert routes(preflight(ours.process.pid, status=0)["warning"]) == expected
-    assert routes(preflight("--rollback-to=1.11", ours.process.pid, status=0)["warning"]) == (False, [])
+    assert routes(preflight("--rollback-to=1.11", ours.process.pid, status=0)["warning"]) == (
+        False,
+        [],
+    )
 
 
 def test_a_closed_proxy_gets_a_warning_only_before_a_rollback_that_reopens_it(daemons, tmp_path):
@@ -253,7 +289,11 @@ def test_a_closed_proxy_gets_a_warning_only_before_a_rollback_that_reopens_it(da
 @pytest.mark.parametrize(("files", "warnings"), [(5, 0), (95, 2)])
 def test_preflight_warns_if_only_inodes_would_start_a_collection(tmp_path, files, warnings):
     images = {"image_disk_headroom": 0.1, "image_disk_watch_interval": {"nanoseconds": 10**11}}
-    flags = [f"--work_dir={tmp_path}", f"--docker_store_dir={tmp_path}", f"--image_gc_config={json.dumps(images)}"]
+    flags = [
+        f"--work_dir={tmp_path}",
+        f"--docker_store_dir={tmp_path}",
+        f"--image_gc_config={json.dumps(images)}",
+    ]
     fill = f"mount -t tmpfs -o size=10m,nr_inodes=100 none $0; cd $0; mkdir slaves $(seq {files})"
     command = ["unshare", "--mount", "sh", "-ec", f'{fill}; exec "$@"', tmp_path]
     command += [BIN_DIR / "mesos-preflight", "-ojson", "agent", *NO_AGENT, *flags]

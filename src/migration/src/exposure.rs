@@ -20,10 +20,10 @@ const ADDED: [&str; 8] = [
 ];
 
 const AGENT_PROXY: &str = "Mesos in Rust's master serves the agents' sandboxes through \
-    /agent-proxy and the tasks' commands through /task-command, also to users whom a firewall keeps \
-    away from the agents. The package closes both at a switch from Apache Mesos or a fork, if \
-    mesos-init-wrapper starts the master. Otherwise, set MESOS_AGENT_PROXY=false to close them. All \
-    masters, including those that you add later, need the same value";
+    /agent-proxy and the tasks' commands through /task-command, also to users whom a firewall \
+    keeps away from the agents. The package closes both at a switch from Apache Mesos or a fork, \
+    if mesos-init-wrapper starts the master. Otherwise, set MESOS_AGENT_PROXY=false to close \
+    them. All masters, including those that you add later, need the same value";
 
 /// The arguments are the master's `--agent_proxy` and `--firewall_rules`.
 pub fn warnings(has_agent_proxy: bool, rules: Option<&Firewall>) -> Vec<String> {

@@ -7,7 +7,7 @@ use agent::plan::{self, CorePlan};
 use agent::{launcher_dir, recovery};
 use agent_core::recovered::RecoveredState;
 use agent_core::{Agent, Effect, Event, Time};
-use containerizer::shared_mounts;
+use containerizer::{Config, shared_mounts};
 use daemon::forks::Daemon;
 use libprocess::Address;
 use stout::Release;
@@ -36,13 +36,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         extensions::tell("--isolation", &found, rollback_to, report);
     }
     let containers = plan.as_ref().map(|plan| &plan.containers);
-    let work_dir = &flags.directories.work_dir;
-    required_mounts::check(Daemon::Agent, Some(work_dir), rollback_to, report);
-    if let Some(target) = rollback_to {
-        let mounts_volumes = containers
-            .is_none_or(|config| shared_mounts::mounts_volumes(config) || config.docker.is_some());
-        linked_work_dir::check(Path::new(work_dir), mounts_volumes, target, report);
-    }
+    check_work_dir(&flags, containers, rollback_to, report);
 
     if let Some(plan) = &plan {
         plan.check_programs(&flags)
@@ -93,16 +87,10 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     };
 
     if rollback_to.is_none() {
-        // An agent of ours already counts inodes.
-        if !matches!(build, Build::Ours { .. }) {
-            disks::check_inodes(&flags, report);
-        }
-        disks::check_image_store(&flags, report);
-        if let Some(config) = containers {
-            guard_notes::check(&flags, config, report);
-        }
+        check_effects(&flags, containers, &build, report);
     }
 
+    let work_dir = &flags.directories.work_dir;
     let has_state = Path::new(work_dir).join("meta").exists();
     let found = has_state.then(|| recovery::inspect(work_dir, &flags.directories.runtime_dir));
     let predecessor = tasks::Predecessor {
@@ -166,6 +154,39 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         Err(text) => report.problem(format!(
             "the agent's checkpoints in {work_dir} cannot be read: {text}"
         )),
+    }
+}
+
+/// `containers` is `None` if the flags have errors.
+fn check_work_dir(
+    flags: &AgentFlags,
+    containers: Option<&Config>,
+    rollback_to: Option<Release>,
+    report: &mut Report,
+) {
+    let work_dir = &flags.directories.work_dir;
+    required_mounts::check(Daemon::Agent, Some(work_dir), rollback_to, report);
+    if let Some(target) = rollback_to {
+        let mounts_volumes = containers
+            .is_none_or(|config| shared_mounts::mounts_volumes(config) || config.docker.is_some());
+        linked_work_dir::check(Path::new(work_dir), mounts_volumes, target, report);
+    }
+}
+
+/// What this agent would do to sandboxes, images and later launches. `running` is its predecessor.
+fn check_effects(
+    flags: &AgentFlags,
+    containers: Option<&Config>,
+    running: &Build,
+    report: &Report,
+) {
+    // An agent of ours already counts inodes.
+    if !matches!(running, Build::Ours { .. }) {
+        disks::check_inodes(flags, report);
+    }
+    disks::check_image_store(flags, report);
+    if let Some(config) = containers {
+        guard_notes::check(flags, config, report);
     }
 }
 

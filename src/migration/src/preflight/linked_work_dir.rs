@@ -33,7 +33,8 @@ pub fn check(work_dir: &Path, mounts_volumes: bool, target: Release, report: &mu
         )),
         Ok(0) => {}
         Ok(count) => report.problem(format!(
-            "rollback: {release} would delete the data of {count} mounted volume(s), because {cause}"
+            "rollback: {release} would delete the data of {count} mounted volume(s), \
+             because {cause}"
         )),
         Err(error) => report.problem(format!(
             "rollback: the mount table cannot be read ({}), and {cause}",
