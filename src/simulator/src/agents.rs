@@ -16,6 +16,7 @@ use crate::Tracing;
 use crate::causes::Subject;
 use crate::containerizer::{Containerizer, Machine};
 use crate::disk::{Disk, WORK_DIR};
+use crate::disk_waits::SentUpdates;
 use crate::network::{Link, Message, address, node_of};
 use crate::test_worlds::build;
 use crate::world::{EPOCH, Node, SECOND, World};
@@ -38,6 +39,7 @@ pub struct AgentHost {
     pub admissions: BTreeMap<String, u64>,
     pub containerizer: Containerizer,
     pub machine: Machine,
+    pub sent_updates: SentUpdates,
     /// The agent was told that it is gone for good, so the operator empties its work directory.
     retired: bool,
 }
@@ -131,6 +133,7 @@ impl World {
         }
         self.record_arrival(&message.from, &decoded);
         self.watch_held_volumes(agent, &decoded);
+        self.watch_disk_waits(agent, &from, &decoded);
         let is_gone = matches!(&decoded, IncomingMessage::Shutdown(shutdown) if shutdown.message().contains("gone"));
         self.agent_event(
             agent,
@@ -215,6 +218,7 @@ impl World {
                     );
                 }
                 if let OutgoingMessage::StatusUpdate(message) = &message {
+                    self.record_sent_update(agent, &message.update);
                     self.check_outcome(agent, &message.update.status);
                 }
                 let (name, body) = (message.name().to_owned(), message.encode_to_vec().into());

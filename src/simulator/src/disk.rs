@@ -2,6 +2,7 @@
 //! the latest entries that the agent does not sync.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
 use agent_core::effect::{RunPath, Write};
 use agent_core::ids::{ContainerId, Ticket};
@@ -39,6 +40,7 @@ struct Access<'a> {
     disk: &'a mut Disk,
     now: Time,
     full: bool,
+    failed: bool,
     /// Space for one write was taken from the reserve.
     drawn: bool,
     /// The number of writes before the process dies, and of those that come too late.
@@ -57,6 +59,9 @@ impl write_queue::Disk for Access<'_> {
         if self.before_crash == 0 {
             self.lost += 1;
             return error(WriteErrorKind::Other, "the agent is dead");
+        }
+        if self.failed {
+            return error(WriteErrorKind::Other, "Input/output error");
         }
         if self.full && !matches!(write, Write::Touch { .. }) && !std::mem::take(&mut self.drawn) {
             return error(WriteErrorKind::NoSpace, "No space left on device");
@@ -89,6 +94,11 @@ pub struct Disk {
     /// The number of writes for which reserved space was used.
     reserve_used: u64,
     pub full_until: u64,
+    pub failed_until: u64,
+    /// The last time in which no write returns.
+    pub hung: Range<u64>,
+    /// When the last unbroken series of faults began.
+    pub faulty_since: u64,
     rebooted: bool,
 }
 
@@ -120,6 +130,18 @@ impl Disk {
             at,
             write,
         });
+    }
+
+    /// Whether it is full, fails or hangs at some time after `at`.
+    pub fn is_faulty_after(&self, at: u64) -> bool {
+        self.full_until.max(self.failed_until).max(self.hung.end) > at
+    }
+
+    /// To be called before a fault is set.
+    pub fn note_fault(&mut self, now: u64) {
+        if !self.is_faulty_after(now) {
+            self.faulty_since = now;
+        }
     }
 
     fn modified(&self, path: &str) -> Option<Time> {
@@ -164,6 +186,9 @@ impl Disk {
     pub fn erase(&mut self) {
         *self = Self {
             full_until: self.full_until,
+            failed_until: self.failed_until,
+            hung: self.hung.clone(),
+            faulty_since: self.faulty_since,
             ..Self::default()
         };
     }
@@ -171,8 +196,9 @@ impl Disk {
     /// The agent's process ended after `count` more of its queued writes. Returns how many were lost.
     pub fn stop(&mut self, now: Time, count: usize) -> usize {
         let threads = std::mem::take(&mut self.threads);
+        let hangs = now.0 < EPOCH + self.hung.end;
         let mut access = Access {
-            before_crash: count,
+            before_crash: if hangs { 0 } else { count },
             ..self.access(now)
         };
         for Thread {
@@ -189,6 +215,7 @@ impl Disk {
     fn access(&mut self, now: Time) -> Access<'_> {
         Access {
             full: now.0 < EPOCH + self.full_until,
+            failed: now.0 < EPOCH + self.failed_until,
             disk: self,
             now,
             drawn: false,
@@ -252,8 +279,16 @@ impl World {
         thread.waiting.push_back((ticket, writes));
         thread.busy_until = thread.busy_until.max(self.now) + takes;
         let delay = thread.busy_until - self.now;
+        self.access_disk(agent, delay, move |world| world.write(agent, lane, false));
+    }
+
+    /// Runs `access` after the delay, or later if the disk hangs.
+    fn access_disk(&mut self, agent: usize, delay: u64, access: impl FnOnce(&mut World) + 'static) {
         self.after(Node::Agent(agent), delay, move |world| {
-            world.write(agent, lane, false)
+            match world.agents[agent].disk.hung.end.saturating_sub(world.now) {
+                0 => access(world),
+                rest => world.access_disk(agent, rest, access),
+            }
         });
     }
 
@@ -278,7 +313,7 @@ impl World {
             thread.queue.next_retry().is_some() || (thread.retry_is_scheduled && !retry);
         disk.threads.insert(lane, thread);
         if let Some(due) = due {
-            self.after(node, due.0.saturating_sub(now.0), move |world| {
+            self.access_disk(agent, due.0.saturating_sub(now.0), move |world| {
                 world.write(agent, lane, true)
             });
         }
@@ -307,17 +342,15 @@ impl World {
 
     pub fn inspect_path(&mut self, agent: usize, path: String) {
         let modified = self.agents[agent].disk.modified(&path);
-        self.answer_agent(
-            agent,
-            self.disk_latency,
-            Event::PathInspected { path, modified },
-        );
+        self.access_disk(agent, self.disk_latency, move |world| {
+            world.agent_event(agent, Event::PathInspected { path, modified })
+        });
     }
 
     pub fn remove_path(&mut self, agent: usize, path: String) {
         let node = Node::Agent(agent);
-        self.after(
-            node,
+        self.access_disk(
+            agent,
             self.chance(node, 0, 4 * self.disk_latency),
             move |world| {
                 world.count("garbage collection");

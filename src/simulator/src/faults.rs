@@ -73,6 +73,7 @@ impl World {
         );
         let host = &mut self.agents[agent];
         host.core = None;
+        host.sent_updates.clear();
         let unwritten = host.disk.stop(now, completed);
         unwritten
             + if power_cut {
@@ -203,7 +204,11 @@ impl World {
                 self.masters[master].replica = Replica::new(false);
             }
             ("full-disk", Node::Master(master)) => self.masters[master].replica.full_until = until,
-            ("full-disk", Node::Agent(agent)) => self.agents[agent].disk.full_until = until,
+            ("full-disk", Node::Agent(agent)) => {
+                let disk = &mut self.agents[agent].disk;
+                disk.note_fault(self.now);
+                disk.full_until = disk.full_until.max(until);
+            }
             ("expire", _) => self.expire_session(node, lasts),
             _ => {}
         }

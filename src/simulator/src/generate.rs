@@ -3,6 +3,7 @@
 
 use crate::Scenario;
 use crate::container_faults::add_container_faults;
+use crate::disk_faults::add_disk_fault;
 use crate::launch_faults::add_launch_faults;
 use crate::links::add_link_faults;
 use crate::load::add_load;
@@ -101,6 +102,9 @@ pub fn generate(seed: u64) -> Scenario {
         add_link_faults(&mut generator.scenario, &mut generator.random);
     }
     crate::sharing::add_sharing(&mut generator.scenario, &mut generator.random);
+    if has_faults {
+        add_disk_fault(&mut generator.scenario, &mut generator.random);
+    }
     generator.scenario.steps.sort_by_key(|(at, _)| *at);
     generator.scenario
 }

@@ -48,6 +48,7 @@ const FORMS: &[(&str, &str, &str)] = &[
     ("reboot", "X", "for=N silent empty"),
     ("crash", "X", "for=N after=N"),
     ("full-disk", "DAEMON", "for=N"),
+    ("broken-disk", "A", "for=N hangs restart reboot"),
     ("replace", "M", "for=N"),
 ];
 

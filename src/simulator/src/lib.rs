@@ -13,11 +13,11 @@
 //!
 //! | part | modules |
 //! |---|---|
-//! | scenarios | `scenario` (text form), `generate`, `load`, `launch_faults` and `container_faults` (from a seed), `shrink`, `steps` (what each line does) |
+//! | scenarios | `scenario` (text form), `generate`, `load`, `launch_faults`, `disk_faults` and `container_faults` (from a seed), `shrink`, `steps` (what each line does) |
 //! | time and transport | `world`, `network`, `links`, `zookeeper`, `faults` |
 //! | hosts of the cores | `masters` (with `core_loop`, `pulse` and `outlets`), `replicas`, `agents`, `containerizer`, `executors`, `schedulers` |
 //! | models | `agent_hooks`, `authentication`, `disk`, `containers`, `custom_executor`, `frameworks`, `hooks`, `operator` |
-//! | invariants | `history` (registry writes), `checks` (the cluster's state), `harm`, `membership` and `causes` (nothing is lost without a cause), `orders` (kills take effect), `guesses` (forgotten executors), `sharing` (quota and starvation), `ending` (after the faults) |
+//! | invariants | `history` (registry writes), `checks` (the cluster's state), `harm`, `membership` and `causes` (nothing is lost without a cause), `orders` (kills take effect), `disk_waits` (a broken disk hides nothing), `guesses` (forgotten executors), `sharing` (quota and starvation), `ending` (after the faults) |
 
 mod agent_hooks;
 mod agents;
@@ -30,6 +30,8 @@ mod containers;
 mod core_loop;
 mod custom_executor;
 mod disk;
+mod disk_faults;
+mod disk_waits;
 mod ending;
 mod executors;
 mod faults;

@@ -34,6 +34,9 @@ pub const COUNTED: &[&str] = &[
     "other process at a peer's address",
     "write to a full disk (master)",
     "write to a full disk (agent)",
+    "failed disk",
+    "hung disk",
+    "disk that never heals",
     "master with a new disk",
     "slow batch",
     "event waits for its reader",
@@ -152,6 +155,7 @@ impl World {
             ("isolate" | "pause" | "crash" | "reboot" | "replace" | "full-disk" | "expire", _) => {
                 self.node_fault(&step, node)
             }
+            ("broken-disk", Node::Agent(agent)) => self.break_disk(agent, &step),
             ("busy", Node::Master(master)) => {
                 let time = step.number("for").unwrap_or(0) * MILLISECOND;
                 self.slow_down(master, step.number("after"), time)

@@ -62,6 +62,8 @@ fn the_tasks_of_a_checkpointing_framework_survive_faults() {
         "crash f0 for=1000",
         "expire a0 for=1000",
         "full-disk a0 for=10000",
+        "broken-disk a0 for=100000 restart",
+        "broken-disk a0 for=100000 hangs",
         "pause a0 for=40000",
         "isolate a0 for=40000 reset",
     ] {

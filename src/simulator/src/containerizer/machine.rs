@@ -20,6 +20,13 @@ pub struct Machine {
     pub(super) task_volumes: BTreeMap<usize, Resources>,
 }
 
+impl Machine {
+    /// Whether a step of any container has hung after that time.
+    pub fn had_hang_after(&self, since: u64) -> bool {
+        self.faults.hangs_after(since).next().is_some()
+    }
+}
+
 /// What a container runs. The numbers are those of executors.
 #[derive(Clone)]
 pub enum Command {

@@ -1,5 +1,7 @@
 //! Compares the terminal statuses that agents send with what the tasks' processes did.
 
+use std::sync::Arc;
+
 use agent_core::ids::{ContainerId, TaskId};
 use agent_core::state::{Executor, FrameworkState};
 use agent_core::task::is_terminal;
@@ -10,10 +12,12 @@ use proto::mesos::{TaskState, TaskStatus};
 use super::machine::is_within;
 use crate::checks::{Check, ensure};
 use crate::containers::{SIGKILL, SIGTERM};
+use crate::disk_waits::WRITE_LIMIT;
 use crate::world::{EPOCH, MILLISECOND, Node, SECOND, World};
 
 const TRUE: &str = "a terminal status says what the process did";
 const PROMPT: &str = "a task's end is reported within 30 seconds";
+const DESPITE_DISK: &str = "a broken disk delays a task's end by at most 30 seconds";
 
 const REPORT_LIMIT: u64 = 30 * SECOND;
 /// The longest that the agent's hooks delay a status.
@@ -84,10 +88,12 @@ impl World {
             self.check_after(agent, REPORT_LIMIT + hooks, move |world| {
                 world.end_is_reported(agent, index, exited_at)
             });
+            self.watch_end(agent, index, exited_at, REPORT_LIMIT + hooks + WRITE_LIMIT);
         }
     }
 
-    fn end_is_reported(&self, agent: usize, index: usize, exited_at: u64) -> Check {
+    /// The executor of a task whose end the agent must know by now, but has not sent.
+    fn owing_executor(&self, agent: usize, index: usize, exited_at: u64) -> Option<Arc<Executor>> {
         let host = &self.agents[agent];
         let outcome = &host.machine.outcomes[index];
         let root = outcome.container.as_str();
@@ -97,8 +103,8 @@ impl World {
             is_within(id, root) && matches!(step, Step::Release | Step::Kill)
                 || id == root && *step == Step::Fork
         }) || host.machine.faults.early_kill_struck(root, exited_at);
-        if outcome.is_reported || is_unsure || host.disk.full_until > exited_at {
-            return Ok(());
+        if outcome.is_reported || is_unsure {
+            return None;
         }
         let snapshot = host.core.as_ref().expect("a running agent").snapshot();
         let frameworks = snapshot
@@ -106,11 +112,46 @@ impl World {
             .values()
             .filter(|framework| framework.state == FrameworkState::Running);
         let mut executors = frameworks.flat_map(|framework| framework.executors.values());
-        let task = TaskId::new(&outcome.task);
-        let is_late = executors.any(|executor| {
-            executor.container == outcome.container && is_unreported(executor, &task)
+        executors
+            .find(|executor| executor.container == outcome.container)
+            .cloned()
+    }
+
+    fn end_is_reported(&self, agent: usize, index: usize, exited_at: u64) -> Check {
+        let host = &self.agents[agent];
+        let task = TaskId::new(&host.machine.outcomes[index].task);
+        let executor = self.owing_executor(agent, index, exited_at);
+        // `watch_end` has the deadline for that case.
+        let Some(executor) = executor.filter(|_| !host.disk.is_faulty_after(exited_at)) else {
+            return Ok(());
+        };
+        ensure(!is_unreported(&executor, &task), PROMPT, || {
+            format!("{task} in {} on a{agent}", executor.container)
+        })
+    }
+
+    /// Checks after each `interval`, because a status also waits for the master and the framework.
+    fn watch_end(&mut self, agent: usize, index: usize, exited_at: u64, interval: u64) {
+        let (node, began) = (Node::Agent(agent), self.now);
+        self.after(node, interval, move |world| {
+            let host = &world.agents[agent];
+            let task = TaskId::new(&host.machine.outcomes[index].task);
+            let executor = world.owing_executor(agent, index, exited_at);
+            let Some(executor) = executor.filter(|_| host.disk.is_faulty_after(world.now)) else {
+                return;
+            };
+
+            let has_task = executor.launched_tasks.contains_key(&task)
+                || executor.terminated_tasks.contains_key(&task);
+            let is_late = has_task
+                && host.disk.faulty_since + WRITE_LIMIT < world.now
+                && world.withholds_end(agent, &executor.framework, &task)
+                && world.process(node).paused_until <= began;
+            world.require(ensure(!is_late, DESPITE_DISK, || {
+                format!("{task} in {} on a{agent}", executor.container)
+            }));
+            world.watch_end(agent, index, exited_at, interval);
         });
-        ensure(!is_late, PROMPT, || format!("{task} in {root} on a{agent}"))
     }
 
     /// Called for every status that an agent sends. One without a container is about a launch, or a task that is given up.
