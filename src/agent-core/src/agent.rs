@@ -36,6 +36,7 @@ mod launch_container;
 mod launch_executor;
 mod launch_turn;
 mod operation_status;
+mod overdue_writes;
 mod oversubscribe;
 mod ping;
 mod preempt;
@@ -59,6 +60,7 @@ mod senders;
 mod shutdown;
 mod shutdown_executor;
 mod shutdown_framework;
+mod stalled_launches;
 mod status_update;
 mod subscribe;
 mod task_state;
@@ -81,7 +83,9 @@ use crate::gc::GarbageCollector;
 use crate::homes::Homes;
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, SlaveId, TaskId, Ticket, Uuid};
 use crate::message::{IncomingMessage, OutgoingMessage};
+use crate::open_writes::OpenWrites;
 use crate::random::Random;
+use crate::resource_changes::ResourceChanges;
 use crate::snapshot::{Metrics, Snapshot};
 use crate::state::resource_provider::ResourceProviders;
 use crate::state::{AgentState, Executor, Framework};
@@ -178,8 +182,7 @@ pub struct Agent {
     /// All of these as messages, for readers.
     shared_resources: SharedResources,
     resource_version: Uuid,
-    /// The latest write of them, until it is done.
-    storing_resources: Option<Ticket>,
+    resource_changes: ResourceChanges,
     held_resources: Option<held_resources::HeldResources>,
     holders: holders::Holders,
     /// The containers that lost a task, a pending launch or a holding during the current event,
@@ -215,6 +218,10 @@ pub struct Agent {
 
     next_ticket: u64,
     pub(crate) continuations: BTreeMap<Ticket, Continuation>,
+    open_writes: OpenWrites,
+    stall: stalled_launches::Stall,
+    /// The number of the last pending launch.
+    last_launch: u64,
     hooked: BTreeMap<Ticket, hooks::Hooked>,
     /// Of launches that download nothing, and of the others.
     pub(crate) turns: [Turns; 2],
@@ -262,7 +269,7 @@ impl Agent {
             providers: ResourceProviders::default(),
             total_resources,
             resource_version,
-            storing_resources: None,
+            resource_changes: ResourceChanges::default(),
             held_resources: None,
             holders: Default::default(),
             changed_containers: Default::default(),
@@ -287,6 +294,9 @@ impl Agent {
             abandoned: abandon::Abandoned::default(),
             next_ticket: 0,
             continuations: BTreeMap::new(),
+            open_writes: OpenWrites::default(),
+            stall: Default::default(),
+            last_launch: 0,
             hooked: BTreeMap::new(),
             turns: Default::default(),
             status_queries: BTreeMap::new(),
@@ -382,7 +392,8 @@ impl Agent {
             }
             Event::MarkResourceProviderGone { request, provider } => self.mark_provider_gone(request, provider),
             Event::StreamClosed { stream } => self.stream_closed(stream),
-            Event::Stored { ticket, result } => self.stored(ticket, result),
+            Event::Stored { ticket, result } => self.store_finished(ticket, result),
+            Event::StoreHeld { ticket, error } => self.store_held(ticket, error),
             Event::ContainerQueued { container, queued } => self.container_queued(&container, queued),
             Event::ContainerDownloads { container, download } => {
                 self.container_downloads(&container, download);
@@ -466,6 +477,10 @@ impl Agent {
                 Timer::TerminalUpdate(ticket) => self.terminal_update_timed_out(ticket),
                 Timer::HeldLaunch(id, ticket) => self.held_launch_timed_out(&id, ticket),
                 Timer::HeldDeletion => self.held_deletion_timed_out(),
+                Timer::OverdueWrite(ticket) => self.write_is_overdue(ticket),
+                Timer::Stall(round) => self.lane_stalls(round),
+                Timer::HeldDelivery(ticket) => self.held_delivery_timed_out(ticket),
+                Timer::PendingLaunch(id, number) => self.pending_launch_timed_out(&id, number),
                 Timer::LaunchTurn(container) => self.end_turn(&container),
                 Timer::Deliver(id) => self.delivery_progressed(&id),
                 Timer::ExecutorShutdown { framework, executor, container } => {
@@ -496,7 +511,7 @@ impl Agent {
 
     fn store(&mut self, writes: Vec<Write>, continuation: Continuation) {
         let ticket = self.ticket(continuation);
-        self.effects.push(Effect::Store { ticket, writes });
+        self.submit(ticket, writes);
     }
 
     /// For what is about nothing with an id; the macros of `record` are for the rest.

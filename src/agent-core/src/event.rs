@@ -140,6 +140,13 @@ pub enum Event {
         /// Why not.
         result: Result<(), String>,
     },
+    /// The first attempt at a `Store` has failed. It is retried until `Stored` follows.
+    StoreHeld {
+        /// Of the `Store`.
+        ticket: Ticket,
+        /// Why.
+        error: String,
+    },
     /// A launch has entered or left the containerizer's queues. Every launch that enters them leaves them.
     ContainerQueued {
         /// Of the `Launch`.

@@ -7,6 +7,8 @@
 //! While paused nothing is sent; resuming sends every head at once. The acknowledgement of a terminal update ends
 //! the stream. The manager neither writes nor sends: its answers say what to do.
 //!
+//! A write that is overdue no longer holds up its stream, except that the stream ends only once all is written.
+//!
 //! Upstream: src/slave/task_status_update_manager.cpp.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -59,6 +61,8 @@ pub enum Acknowledged {
     Store(Box<Write>),
     /// Nothing is to be written; call [`TaskStatusUpdateManager::acknowledgement_stored`] at once.
     Durable,
+    /// It was for the update of [`TaskStatusUpdateManager::hold_for_later_task`]; nothing is to be done.
+    OfLaterTask,
 }
 
 /// A stream after an acknowledgement.
@@ -68,6 +72,8 @@ pub struct Advanced {
     pub terminated: bool,
     /// The next update, now in flight: send it.
     pub forward: Option<StatusUpdate>,
+    /// What [`TaskStatusUpdateManager::hold_for_later_task`] kept for the next stream.
+    pub of_later_task: Option<Box<StatusUpdate>>,
 }
 
 #[derive(Debug, Clone)]
@@ -75,6 +81,14 @@ struct Pending {
     uuid: Uuid,
     update: StatusUpdate,
     durable: bool,
+    /// It no longer waits for its write.
+    overdue: bool,
+}
+
+impl Pending {
+    fn may_be_sent(&self) -> bool {
+        self.durable || self.overdue
+    }
 }
 
 #[derive(Debug, Default)]
@@ -86,10 +100,14 @@ struct Stream {
     /// In the order of arrival, to forget the oldest.
     order: VecDeque<Uuid>,
     acknowledged: BTreeSet<Uuid>,
+    /// The acknowledged updates that are still being stored, with their sizes.
+    unwritten: BTreeMap<Uuid, usize>,
     /// When the head is sent again, and the interval that ends then.
     retry: Option<(Time, Duration)>,
     /// The acknowledgement of the head is being stored.
     acknowledging: bool,
+    /// That acknowledgement is of the terminal update, and its write is overdue.
+    end_is_overdue: bool,
     terminated: bool,
     /// A terminal update came.
     terminal_received: bool,
@@ -99,9 +117,21 @@ struct Stream {
 
 impl Stream {
     fn bytes(&self) -> usize {
-        self.pending.iter().map(|pending| pending.update.encoded_len()).sum()
+        self.pending.iter().map(|pending| pending.update.encoded_len()).chain(self.unwritten.values().copied()).sum()
     }
 
+    fn is_ending(&self) -> bool {
+        self.acknowledging && self.pending.front().is_some_and(|head| is_terminal(head.update.status.state))
+    }
+
+    /// What the master is to acknowledge next.
+    fn next_to_send(&self) -> Option<&StatusUpdate> {
+        // An end that is acknowledged already could be taken for that of the next task with this ID.
+        if self.is_ending() {
+            return self.of_later_task.as_deref().filter(|_| self.end_is_overdue);
+        }
+        self.pending.front().filter(|head| head.may_be_sent()).map(|head| &head.update)
+    }
 
     fn remember(&mut self, uuid: Uuid) {
         if self.received.insert(uuid) {
@@ -170,6 +200,9 @@ impl TaskStatusUpdateManager {
             return Err("too many status update streams".to_owned());
         }
         let stream = self.streams.entry(key.clone()).or_insert_with(|| Stream { run, ..Stream::default() });
+        if stream.unwritten.contains_key(&uuid) {
+            return Ok(Accepted::DuplicateInFlight);
+        }
         if stream.acknowledged.contains(&uuid) {
             return Ok(Accepted::Duplicate);
         }
@@ -185,7 +218,7 @@ impl TaskStatusUpdateManager {
         stream.remember(uuid);
         stream.terminal_received |= ends;
         self.bytes += update.encoded_len();
-        stream.pending.push_back(Pending { uuid, update: update.clone(), durable: false });
+        stream.pending.push_back(Pending { uuid, update: update.clone(), durable: false, overdue: false });
         let record = StatusUpdateRecord {
             r#type: status_update_record::Type::Update as i32,
             update: Some(update.clone()),
@@ -206,11 +239,22 @@ impl TaskStatusUpdateManager {
     /// The update is durable; if it is the head it is in flight now and returned.
     pub fn stored(&mut self, now: Time, framework: &FrameworkId, task: &TaskId, uuid: Uuid) -> Option<StatusUpdate> {
         let key = (framework.clone(), task.clone());
-        let stream = self.streams.get_mut(&key)?;
+        if let Some(size) = self.streams.get_mut(&key)?.unwritten.remove(&uuid) {
+            self.bytes = self.bytes.saturating_sub(size);
+        }
+        self.stop_waiting(now, &key, uuid, |pending| pending.durable = true)
+    }
+
+    /// As [`Self::stored`], but the write is still to come.
+    pub fn update_is_overdue(&mut self, now: Time, framework: &FrameworkId, task: &TaskId, uuid: Uuid) -> Option<StatusUpdate> {
+        self.stop_waiting(now, &(framework.clone(), task.clone()), uuid, |pending| pending.overdue = true)
+    }
+
+    fn stop_waiting(&mut self, now: Time, key: &Key, uuid: Uuid, mark: fn(&mut Pending)) -> Option<StatusUpdate> {
+        let stream = self.streams.get_mut(key)?;
         let at = stream.pending.iter().position(|pending| pending.uuid == uuid)?;
-        let pending = stream.pending.get_mut(at)?;
-        pending.durable = true;
-        if at == 0 && stream.retry.is_none() { self.send_head(now, &key, RETRY_INTERVAL_MIN) } else { None }
+        mark(stream.pending.get_mut(at)?);
+        if at == 0 && stream.retry.is_none() { self.send_head(now, key, RETRY_INTERVAL_MIN) } else { None }
     }
 
     /// The framework has seen the head. The errors are upstream's texts, for the log.
@@ -226,12 +270,16 @@ impl TaskStatusUpdateManager {
                 "Cannot find the task status update stream for task {task} of framework {framework}"
             ));
         };
+        if stream.end_is_overdue && stream.of_later_task.take_if(|later| later.uuid == Some(uuid.to_bytes())).is_some() {
+            self.clear_retry(&key);
+            return Ok(Acknowledged::OfLaterTask);
+        }
         let Some(head) = stream.pending.front() else {
             return Err(format!(
                 "Unexpected task status update acknowledgment (UUID: {uuid}) for task {task} of framework {framework}"
             ));
         };
-        if stream.acknowledging || stream.acknowledged.contains(&uuid) || head.uuid != uuid || !head.durable {
+        if stream.acknowledging || stream.acknowledged.contains(&uuid) || head.uuid != uuid || !head.may_be_sent() {
             return Err("Duplicate task status acknowledgement".to_owned());
         }
         stream.acknowledging = true;
@@ -244,15 +292,30 @@ impl TaskStatusUpdateManager {
     }
 
     /// Keeps the update of a later task with this ID until the stream has ended, which would otherwise discard it.
-    pub fn hold_for_later_task(&mut self, update: StatusUpdate) {
-        if let Some(stream) = self.streams.get_mut(&key_of(&update)) {
-            stream.of_later_task = Some(Box::new(update));
-        }
+    /// If that end is overdue, the update is in flight now and returned.
+    pub fn hold_for_later_task(&mut self, now: Time, update: StatusUpdate) -> Option<StatusUpdate> {
+        let key = key_of(&update);
+        self.streams.get_mut(&key)?.of_later_task = Some(Box::new(update));
+        self.send_head(now, &key, RETRY_INTERVAL_MIN)
     }
 
     /// Takes what [`Self::hold_for_later_task`] kept.
     pub fn take_held(&mut self, framework: &FrameworkId, task: &TaskId) -> Option<Box<StatusUpdate>> {
         self.streams.get_mut(&(framework.clone(), task.clone()))?.of_later_task.take()
+    }
+
+    /// The acknowledgement of the head no longer waits for its write. Returns the next update, now in flight.
+    pub fn acknowledgement_is_overdue(&mut self, now: Time, framework: &FrameworkId, task: &TaskId, uuid: Uuid) -> Option<StatusUpdate> {
+        let key = (framework.clone(), task.clone());
+        let stream = self.streams.get_mut(&key)?;
+        if !stream.is_ending() {
+            return self.acknowledgement_stored(now, framework, task, uuid)?.forward;
+        }
+        if stream.end_is_overdue || stream.pending.front()?.uuid != uuid {
+            return None;
+        }
+        stream.end_is_overdue = true;
+        self.send_head(now, &key, RETRY_INTERVAL_MIN)
     }
 
     /// The acknowledgement of the head is durable.
@@ -271,17 +334,21 @@ impl TaskStatusUpdateManager {
         stream.acknowledging = false;
         stream.acknowledged.insert(uuid);
         let head = stream.pending.pop_front()?;
-        self.bytes = self.bytes.saturating_sub(head.update.encoded_len());
+        if head.durable {
+            self.bytes = self.bytes.saturating_sub(head.update.encoded_len());
+        } else {
+            // Its write still takes memory.
+            stream.unwritten.insert(uuid, head.update.encoded_len());
+        }
         stream.terminated |= is_terminal(head.update.status.state);
         let terminated = stream.terminated;
         self.clear_retry(&key);
         if terminated {
-            if let Some(stream) = self.streams.remove(&key) {
-                self.bytes = self.bytes.saturating_sub(stream.bytes());
-            }
-            return Some(Advanced { terminated, forward: None });
+            let stream = self.streams.remove(&key)?;
+            self.bytes = self.bytes.saturating_sub(stream.bytes());
+            return Some(Advanced { terminated, forward: None, of_later_task: stream.of_later_task });
         }
-        Some(Advanced { terminated, forward: self.send_head(now, &key, RETRY_INTERVAL_MIN) })
+        Some(Advanced { terminated, forward: self.send_head(now, &key, RETRY_INTERVAL_MIN), of_later_task: None })
     }
 
     /// Heads that have waited long enough, in flight again.
@@ -336,7 +403,7 @@ impl TaskStatusUpdateManager {
                 stream.acknowledged.insert(uuid);
                 stream.terminated |= is_terminal(update.status.state);
             } else {
-                stream.pending.push_back(Pending { uuid, update: update.clone(), durable: true });
+                stream.pending.push_back(Pending { uuid, update: update.clone(), durable: true, overdue: false });
             }
         }
         if !stream.terminated {
@@ -359,9 +426,12 @@ impl TaskStatusUpdateManager {
 
     /// Whether the acknowledgement of a task's terminal update is being stored.
     pub fn is_ending(&self, framework: &FrameworkId, task: &TaskId) -> bool {
-        let terminal = |stream: &Stream| stream.pending.front().is_some_and(|head| is_terminal(head.update.status.state));
-        let stream = self.streams.get(&(framework.clone(), task.clone()));
-        stream.is_some_and(|stream| stream.acknowledging && terminal(stream))
+        self.streams.get(&(framework.clone(), task.clone())).is_some_and(Stream::is_ending)
+    }
+
+    /// Where a task's updates are checkpointed.
+    pub(crate) fn run_of(&self, framework: &FrameworkId, task: &TaskId) -> Option<&RunPath> {
+        self.streams.get(&(framework.clone(), task.clone()))?.run.as_ref()
     }
 
     /// Unacknowledged updates of a task.
@@ -386,15 +456,11 @@ impl TaskStatusUpdateManager {
         }
         self.clear_retry(key);
         let stream = self.streams.get_mut(key)?;
-        let head = stream.pending.front()?;
-        // An end that is acknowledged already could be taken for that of the next task with this ID.
-        if !head.durable || (stream.acknowledging && is_terminal(head.update.status.state)) {
-            return None;
-        }
+        let update = stream.next_to_send()?.clone();
         let at = now + interval;
         stream.retry = Some((at, interval));
         self.retries.insert((at, key.clone()));
-        Some(head.update.clone())
+        Some(update)
     }
 
     /// Says what is inconsistent, for [`crate::invariants`].
@@ -408,7 +474,7 @@ impl TaskStatusUpdateManager {
                     return Err(format!("stream {key:?} has no timer"));
                 }
             }
-            let in_flight = stream.pending.front().is_some_and(|head| head.durable);
+            let in_flight = stream.pending.front().is_some_and(Pending::may_be_sent);
             if in_flight && !self.paused && !stream.acknowledging && stream.retry.is_none() {
                 return Err(format!("stream {key:?} is stuck"));
             }

@@ -31,6 +31,14 @@ pub(crate) enum Timer {
     HeldLaunch(FrameworkId, crate::ids::Ticket),
     /// The same for the deletion of a volume.
     HeldDeletion,
+    /// The store with this ticket should have finished by now.
+    OverdueWrite(crate::ids::Ticket),
+    /// The checkpoint lane has answered nothing since this round began.
+    Stall(u64),
+    /// Tasks have waited long enough for the failing store with this ticket.
+    HeldDelivery(crate::ids::Ticket),
+    /// The pending launch with this number has waited long enough for a write.
+    PendingLaunch(FrameworkId, u64),
     /// A launch has had its turn.
     LaunchTurn(ContainerId),
     /// An executor may get these tasks now.
@@ -81,11 +89,11 @@ impl Timers {
         self.insert(at, timer, None)
     }
 
-    /// Sets a deadline against an executor, which the agent's own delays extend.
-    pub(crate) fn count_down(&mut self, now: Time, timeout: Duration, timer: Timer) {
+    /// Sets a deadline against an executor or a disk, which the agent's own delays extend. The ID is that of its first step.
+    pub(crate) fn count_down(&mut self, now: Time, timeout: Duration, timer: Timer) -> TimerId {
         let mut countdown = Countdown::new(timeout);
         let step = countdown.next_step(Duration::ZERO).unwrap_or(Duration::ZERO);
-        self.insert(now + step, timer, Some(countdown));
+        self.insert(now + step, timer, Some(countdown))
     }
 
     fn insert(&mut self, at: Time, timer: Timer, countdown: Option<Countdown>) -> TimerId {

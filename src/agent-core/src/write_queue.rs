@@ -79,12 +79,17 @@ pub enum Outcome {
         ticket: Ticket,
         result: Result<(), WriteError>,
     },
+    /// Becomes [`Event::StoreHeld`](crate::Event::StoreHeld).
+    Held {
+        ticket: Ticket,
+        error: WriteError,
+    },
     Log(Record),
 }
 
 /// What a write is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Subject {
+pub(crate) enum Subject {
     Agent,
     Drain,
     Resources,
@@ -95,7 +100,7 @@ enum Subject {
 
 impl Subject {
     /// `None` for a write that is not worth holding.
-    fn of(write: &Write) -> Option<Self> {
+    pub(crate) fn of(write: &Write) -> Option<Self> {
         Some(match write {
             Write::SlaveInfo { .. } | Write::ForgetLatestSlave | Write::BootId => Self::Agent,
             Write::DrainConfig { .. } => Self::Drain,
@@ -162,8 +167,9 @@ impl WriteQueue {
             Some(subject) if !writes.iter().any(Write::belongs_to_launch) => {
                 let held = self.held.entry(subject.clone()).or_default();
                 held.stores.push_back((ticket, writes.into()));
-                // After a failure it stays held.
-                let _ = self.flush(&subject, disk);
+                if let Err(error) = self.flush(&subject, disk) {
+                    self.outcomes.push(Outcome::Held { ticket, error });
+                }
             }
             subject => {
                 let result = self.flush_prerequisites(subject, disk).and_then(|()| {

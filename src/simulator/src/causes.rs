@@ -20,7 +20,7 @@ pub enum Subject {
     Masters,
     /// A fault of an agent, or of its connection to a master.
     Agent(usize),
-    /// This node has lost its process, a link, its leader, its leadership or its ZooKeeper session, or has a full disk.
+    /// This node has lost its process, a link, its leader, its leadership or its ZooKeeper session, or has a full or broken disk.
     Loss(Node),
     /// An agent's process has ended, or a master has handled the break of its link to it.
     Disconnected(usize),

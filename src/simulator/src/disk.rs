@@ -329,6 +329,10 @@ impl World {
                         result: result.map_err(|error| error.message),
                     },
                 ),
+                Outcome::Held { ticket, error } => {
+                    let error = error.message;
+                    self.agent_event(agent, Event::StoreHeld { ticket, error });
+                }
                 Outcome::Log(record) => self.note(Tracing::Everything, node, || record.text),
             }
         }

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 
 use agent_core::ids::{FrameworkId, Pid, TaskId};
 use agent_core::message::IncomingMessage;
-use agent_core::state::{AgentState, Awaited, Executor, ExecutorState, FrameworkState, LaunchState};
+use agent_core::state::{
+    AgentState, Awaited, Executor, ExecutorState, FrameworkState, LaunchState,
+};
 use agent_core::task::is_terminal;
 use proto::mesos::TaskInfo;
 use proto::mesos::internal::{StatusUpdate, StatusUpdateAcknowledgementMessage};

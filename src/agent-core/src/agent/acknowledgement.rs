@@ -58,6 +58,7 @@ impl Agent {
                 self.store(vec![*write], Continuation::AcknowledgementStored { framework, task, uuid });
             }
             Ok(Acknowledged::Durable) => self.acknowledgement_durable(&framework, &task, uuid),
+            Ok(Acknowledged::OfLaterTask) => {}
             Err(error) => warning!(
                 self,
                 [task, framework],
@@ -68,13 +69,12 @@ impl Agent {
     }
 
     pub(super) fn acknowledgement_durable(&mut self, framework: &FrameworkId, task: &TaskId, uuid: Uuid) {
-        let of_later_task = self.updates.take_held(framework, task);
         let advanced = self.updates.acknowledgement_stored(self.now, framework, task, uuid);
         let Some(advanced) = advanced else { return };
         if let Some(next) = advanced.forward {
             self.forward(next);
         }
-        if let Some(update) = of_later_task {
+        if let Some(update) = advanced.of_later_task {
             self.enter_stream(*update, super::UpdateSource::Agent, None, self.config.hooks);
         }
         if let Some(executor) = self.executor_of_task(framework, task) {

@@ -34,6 +34,7 @@ impl Agent {
             let text = format!("Updated checkpointed resources from {} to {}", Abridged(old), Abridged(&resources));
             self.note(text);
             self.hold_deletions(&resources);
+            self.resource_changes.change_from(&self.checkpointed_resources);
             self.checkpointed_resources = resources;
             self.report_changed();
         }
@@ -53,13 +54,23 @@ impl Agent {
             resources: self.checkpointed_resources.to_proto(),
             operations: self.shared_resources.operations.to_vec(),
         };
+        self.resource_changes.begin(ticket, &self.checkpointed_resources);
         self.write_resources(ticket, write);
+    }
+
+    /// The write that a launch has to wait for. `needed` gives its reservations and volumes.
+    pub(super) fn awaited_resources(&self, needed: impl Fn() -> Resources) -> Option<Ticket> {
+        if self.resource_changes.is_empty() {
+            return None;
+        }
+        self.resource_changes.awaited(&needed(), || self.resources_in_use().sum::<Resources>().unallocated())
     }
 
     /// Lets the tasks go on that waited for this write, if it was one of resources.
     pub(super) fn resources_stored(&mut self, ticket: Ticket) {
-        let Some(latest) = self.storing_resources else { return };
-        self.storing_resources = (latest != ticket).then_some(latest);
+        if !self.resource_changes.finish(ticket) {
+            return;
+        }
         let waiting: Vec<FrameworkId> = self.frameworks.values().filter(|f| !f.pending.is_empty()).map(|f| f.id.clone()).collect();
         for framework in waiting {
             self.no_longer_awaited(&framework, &Awaited::Resources(ticket));

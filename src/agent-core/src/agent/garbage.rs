@@ -41,6 +41,8 @@ impl Agent {
     }
 
     pub(super) fn path_inspected(&mut self, path: &str, modified: Option<Time>) {
+        // After a restart, thousands of these can be ahead of the writes in the checkpoint lane.
+        self.restart_stall_timer();
         let Some(names) = self.gc.inspected(path) else { return };
         match modified {
             Some(modified) => {

@@ -169,7 +169,12 @@ impl Agent {
         }
     }
 
-    fn drop_held_launch(&mut self, id: &FrameworkId, launch: &PendingLaunch, message: &str) {
+    pub(super) fn drop_held_launch(
+        &mut self,
+        id: &FrameworkId,
+        launch: &PendingLaunch,
+        message: &str,
+    ) {
         warning!(
             self,
             [id],

@@ -14,7 +14,7 @@ use resources::{Resources, apply_checkpointed_resources};
 
 use super::holders::RELEASE_TIMEOUT;
 use super::{Agent, Continuation};
-use crate::effect::{Effect, Write};
+use crate::effect::Write;
 use crate::holdings::{self, Volume};
 use crate::ids::Ticket;
 use crate::timers::Timer;
@@ -26,8 +26,6 @@ pub(super) struct HeldResources {
     writes: Vec<(Ticket, Write)>,
     /// The checkpointed resources before these writes. `None` if they cannot be rolled back.
     before: Option<Resources>,
-    /// The reservations and volumes that none of these writes changes.
-    unchanged: Resources,
 }
 
 fn created_or_destroyed(operation: &Operation) -> BTreeSet<Volume> {
@@ -56,12 +54,8 @@ impl Agent {
                 deleted: Resources::new(),
                 writes: Vec::new(),
                 before: Some(self.checkpointed_resources.clone()),
-                unchanged: self.checkpointed_resources.clone(),
             });
             held.deleted += deleted;
-        }
-        if let Some(held) = &mut self.held_resources {
-            held.unchanged -= &removed;
         }
     }
 
@@ -87,11 +81,7 @@ impl Agent {
         if let Some(held) = &mut self.held_resources {
             return held.writes.push((ticket, write));
         }
-        self.effects.push(Effect::Store {
-            ticket,
-            writes: vec![write],
-        });
-        self.storing_resources = Some(ticket);
+        self.submit(ticket, vec![write]);
     }
 
     /// Starts the waiting writes, unless a container still has a destroyed volume.
@@ -182,19 +172,5 @@ impl Agent {
             self.check_volumes(operation)?;
         }
         self.apply(operation)
-    }
-
-    /// The write that a launch has to wait for. `needed` gives its reservations and volumes.
-    pub(super) fn awaited_resources(&self, needed: impl Fn() -> Resources) -> Option<Ticket> {
-        match &self.held_resources {
-            Some(held)
-                if !needed()
-                    .iter()
-                    .all(|one| held.unchanged.contains_resource(one)) =>
-            {
-                held.writes.last().map(|(ticket, _)| *ticket)
-            }
-            _ => self.storing_resources.filter(|_| !needed().is_empty()),
-        }
     }
 }

@@ -156,7 +156,7 @@ impl Agent {
     }
 
     /// The sandbox or the checkpoints could not be made, so the executor never was.
-    fn sandbox_failed(&mut self, failed: &Executor, launch_executor: Option<bool>, error: &str) {
+    pub(super) fn sandbox_failed(&mut self, failed: &Executor, launch_executor: Option<bool>, error: &str) {
         let Executor { framework: id, id: executor, container, .. } = failed;
         self.close_launch(container);
         self.abandoned.container_exited(container);
@@ -171,7 +171,7 @@ impl Agent {
         if failed.checkpoint {
             // What was checkpointed after the sandbox must not come back after a restart.
             let write = Write::Sentinel { run: failed.run.clone() };
-            self.store(vec![write], Continuation::Written("executor sentinel"));
+            self.store(vec![write], Continuation::FrameworkStored(id.clone()));
             self.touch_and_collect(paths::run(&self.meta_dir, &failed.run), Vec::new());
             self.collect_later(paths::executor(&self.meta_dir, &failed.run.slave, id, executor), Vec::new());
         }

@@ -57,6 +57,11 @@ impl Agent {
     }
 
     pub(super) fn grant_turns(&mut self) {
+        // These launches are about to be dropped, and their writes would only pile up.
+        if self.stall.is_reached() {
+            return;
+        }
+
         for lane in 0..self.turns.len() {
             while let Some(container) = self.turns[lane].grant(self.config.max_concurrent_launches)
             {

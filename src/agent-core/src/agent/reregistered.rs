@@ -94,7 +94,7 @@ impl Agent {
             if earlier_is_ending {
                 // The launch may have arrived and been killed, and then has its status.
                 let held = self.updates.take_held(&framework, &task);
-                self.updates.hold_for_later_task(held.map_or(update, |held| *held));
+                self.hold_for_later_task(held.map_or(update, |held| *held));
             } else {
                 self.hand_to_manager(update, UpdateSource::Agent, false);
             }

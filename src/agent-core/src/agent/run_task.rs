@@ -191,7 +191,9 @@ impl Agent {
         }
         awaited.extend(acknowledgements);
         awaited.extend(self.awaited_resources(|| assignment.checkpointed_resources()).map(Awaited::Resources));
+        self.last_launch += 1;
         let mut pending = PendingLaunch {
+            number: self.last_launch,
             executor: Arc::new(assignment.executor),
             generated: assignment.generated,
             tasks: assignment.tasks,
@@ -202,6 +204,7 @@ impl Agent {
             awaited,
         };
         self.ask_for_labels(&framework, &mut pending);
+        self.limit_pending_launch(&framework, &pending);
         if !pending.awaited.is_empty() && !pending.generated && pending.launch_executor == Some(true) {
             self.report_changed();
         }

@@ -113,7 +113,7 @@ impl Agent {
         if self.remove_pending(&framework_id, &task) {
             self.metrics.valid_status_updates += 1;
             if source == UpdateSource::Agent && self.updates.is_ending(&framework_id, &task) {
-                return self.updates.hold_for_later_task(update);
+                return self.hold_for_later_task(update);
             }
             self.hand_to_manager(update, source, self.config.hooks);
             self.remove_framework_if_idle(&framework_id);
@@ -151,6 +151,13 @@ impl Agent {
             self.with_container_status(update, source, &executor.id, None, self.config.hooks);
         } else {
             self.query_container_status(update, source, &executor.id, &executor.container);
+        }
+    }
+
+    /// An earlier task with this ID still has the stream.
+    pub(super) fn hold_for_later_task(&mut self, update: StatusUpdate) {
+        if let Some(update) = self.updates.hold_for_later_task(self.now, update) {
+            self.forward(update);
         }
     }
 
@@ -485,7 +492,9 @@ impl Agent {
         update.status.uuid.clone_from(&update.uuid);
         let framework = FrameworkId::from(&update.framework_id);
         let task_id = TaskId::from(&update.status.task_id);
-        let owner = self.executor_of_task(&framework, &task_id).map(|e| e.id.clone());
+        // A stream that is ending sends only the update of a later task with this ID.
+        let is_own = !self.updates.is_ending(&framework, &task_id);
+        let owner = self.executor_of_task(&framework, &task_id).filter(|_| is_own).map(|e| e.id.clone());
         if let Some(executor) = owner.and_then(|id| self.executor_mut(&framework, &id)) {
             let launched = executor.launched_tasks.get_mut(&task_id);
             if let Some(task) = launched.or_else(|| executor.terminated_tasks.get_mut(&task_id)) {

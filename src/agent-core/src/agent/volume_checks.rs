@@ -63,7 +63,7 @@ impl Agent {
     }
 
     /// The resources of pending launches, and of executors that are not shutting down.
-    fn resources_in_use(&self) -> impl Iterator<Item = Resources> {
+    pub(super) fn resources_in_use(&self) -> impl Iterator<Item = Resources> {
         let pending = self
             .frameworks
             .values()

@@ -49,6 +49,8 @@ pub struct Hold {
 /// name is still being removed, or what had their name before is about to go.
 #[derive(Debug, Clone)]
 pub struct PendingLaunch {
+    /// Identifies its timeout.
+    pub(crate) number: u64,
     /// The executor to run on, made up for command tasks.
     pub executor: Arc<mesos::ExecutorInfo>,
     /// The executor was made up by the agent for a command task.

@@ -78,6 +78,7 @@ fn shown(outcomes: Vec<Outcome>) -> Vec<String> {
             ticket,
             result: Err(error),
         } => format!("{} failed: {error}", ticket.0),
+        Outcome::Held { ticket, error } => format!("{} held: {error}", ticket.0),
         Outcome::Log(record) => record.text,
     };
     outcomes.into_iter().map(show).collect()
@@ -93,8 +94,9 @@ fn a_failed_write_holds_up_its_own_subject_and_fails_its_launches() {
     };
     let mut queue = WriteQueue::new("/w");
     let mut store = |ticket, writes| shown(queue.store(START, Ticket(ticket), writes, &mut disk));
-    assert!(store(1, marker()).is_empty());
-    assert!(store(2, vec![Write::Sentinel { run: run("E") }]).is_empty());
+    assert_eq!(store(1, marker()), ["1 held: broken"]);
+    let sentinel = vec![Write::Sentinel { run: run("E") }];
+    assert_eq!(store(2, sentinel), ["2 held: broken"]);
     assert_eq!(store(3, launch("E")), ["3 failed: broken"]);
     assert_eq!(store(4, launch("other")), ["4 stored"]);
     assert_eq!(queue.next_retry(), Some(START + RETRY_INTERVAL));
@@ -137,11 +139,8 @@ fn an_error_that_only_reads_like_a_full_disk_leaves_the_reserve_alone() {
         marker_error,
         ..Blocks::default()
     };
-    assert!(
-        WriteQueue::new("/w")
-            .store(START, Ticket(1), marker(), &mut disk)
-            .is_empty()
-    );
+    let outcomes = WriteQueue::new("/w").store(START, Ticket(1), marker(), &mut disk);
+    assert!(matches!(outcomes[..], [Outcome::Held { .. }]));
     assert_eq!(disk.drawn, 0);
 }
 

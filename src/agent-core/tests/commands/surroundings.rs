@@ -144,7 +144,14 @@ impl Script {
             "oldest-label-hook-fails" => world.fail_label_hook(),
             "isolator-address" => world.isolator_address = Some(line.word(1)?.to_owned()),
             "hooks-answer" => world.answer_hooks(),
-            "hold-stores" => world.hold_stores = true,
+            "hold-stores" => {
+                world.hold_stores = true;
+                world.store_error = line.option("error").map(|text| text.replace('_', " "));
+            }
+            "finish-store" => {
+                let ticket = world.held.remove(0);
+                world.event(Event::Stored { ticket, result: Ok(()) });
+            }
             "release-stores" => world.release_stores(),
             "hold-destroys" => world.hold_destroys = true,
             "hold-removals" => world.hold_removals = true,

@@ -33,6 +33,10 @@ pub struct World {
     /// While set, stores are written and not reported.
     pub hold_stores: bool,
     pub held: Vec<Ticket>,
+    /// Since when some store has been unfinished.
+    held_since: Time,
+    /// While set, the held stores are reported as failing with this text.
+    pub store_error: Option<String>,
     /// While set, launches fail with this text.
     pub fail_launches: Option<String>,
     /// While set, sandboxes and checkpoints of launches cannot be made.
@@ -94,6 +98,8 @@ impl World {
             names: Names::default(),
             hold_stores: false,
             held: Vec::new(),
+            held_since: Time::default(),
+            store_error: None,
             fail_launches: None,
             fail_sandboxes: None,
             fail_updates: None,
@@ -202,6 +208,7 @@ impl World {
 
     pub fn release_stores(&mut self) {
         self.hold_stores = false;
+        self.store_error = None;
         for ticket in std::mem::take(&mut self.held) {
             self.event(Event::Stored { ticket, result: Ok(()) });
         }
@@ -238,9 +245,10 @@ impl World {
         RequestId(self.requests)
     }
 
-    /// An update is neither forwarded nor acknowledged while it is being written.
+    /// An update is not acknowledged while it is being written, and is forwarded only if a write is overdue.
     fn must_be_durable(&self, message: &OutgoingMessage) {
         let name = match message {
+            OutgoingMessage::StatusUpdate(_) if self.now.since(self.held_since) >= Duration::from_secs(30) => return,
             OutgoingMessage::StatusUpdate(m) => update_name(&m.update),
             OutgoingMessage::StatusUpdateAcknowledgement(m) => {
                 (m.framework_id.value.clone(), m.task_id.value.clone(), m.uuid.to_vec())
@@ -263,11 +271,14 @@ impl World {
                 if let (true, Some(error)) = (sandbox, &self.fail_sandboxes) {
                     return vec![Event::Stored { ticket, result: Err(error.clone()) }];
                 }
+                if self.storing.is_empty() {
+                    self.held_since = self.now;
+                }
                 self.storing.insert(ticket, writes.iter().filter_map(written_update).collect());
                 writes.into_iter().for_each(|write| self.disk.write(write));
                 if self.hold_stores {
                     self.held.push(ticket);
-                    return Vec::new();
+                    return self.store_error.clone().map(|error| Event::StoreHeld { ticket, error }).into_iter().collect();
                 }
                 vec![Event::Stored { ticket, result: Ok(()) }]
             }

@@ -103,6 +103,10 @@ fn pass_on(outcome: Outcome, done: &UnboundedSender<Event>) {
             // The agent's loop may have ended.
             let _ = done.send(Event::Stored { ticket, result });
         }
+        Outcome::Held { ticket, error } => {
+            let error = error.message;
+            let _ = done.send(Event::StoreHeld { ticket, error });
+        }
         Outcome::Log(record) => record::Sink::put(&mut logging::Log, record),
     }
 }
