@@ -215,8 +215,9 @@ fn has_disk(volume: &Resource) -> bool {
 
 /// Returns the volumes that could not be deleted.
 fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource], observer: &Observer) -> Result<Vec<Resource>, WriteError> {
-    // Unchanged volumes on other disks are not accessed: one that hangs would block every operation.
-    let unchanged: HashSet<PathBuf> = volumes(work_dir, before).filter_map(|(path, volume)| has_disk(volume).then_some(path)).collect();
+    // Unchanged volumes are not accessed. A disk that hangs would block every operation, and a new
+    // directory in place of a missing one would let a task start without its data.
+    let unchanged = paths(work_dir, before);
     volumes(work_dir, now).filter(|(path, _)| !unchanged.contains(path)).try_for_each(|(path, volume)| create(work_dir, &path, volume, observer))?;
     observer.volumes_created();
     let kept: Vec<PathBuf> = volumes(work_dir, now).map(|(path, _)| path).collect();

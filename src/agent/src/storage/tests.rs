@@ -176,6 +176,26 @@ fn volumes_follow_the_checkpointed_resources_even_over_a_crash() {
 }
 
 #[test]
+fn another_operation_does_not_replace_a_missing_volume_with_an_empty_one() {
+    let writer = writer("missing");
+    let store = |ids: &[&str]| {
+        let resources = ids.iter().map(|id| volume(id)).collect();
+        writer.write(&Write::Resources { resources, operations: Vec::new() }).unwrap();
+    };
+    let path = |id: &str| Path::new(&writer.work_dir).join("volumes/roles/r").join(id);
+    store(&["moved"]);
+    std::fs::remove_dir(path("moved")).unwrap();
+
+    store(&["moved", "new"]);
+    assert!(!path("moved").exists() && path("new").is_dir());
+
+    store(&["new"]);
+    store(&["moved", "new"]);
+    assert!(path("moved").is_dir());
+    std::fs::remove_dir_all(&writer.work_dir).unwrap();
+}
+
+#[test]
 fn a_volume_that_cannot_be_deleted_holds_back_only_its_own_reuse() {
     let writer = writer("undeleted");
     let store = |ids: &[&str]| {
