@@ -109,7 +109,6 @@ def test_an_executor_whose_only_task_is_refused_ends():
 @pytest.mark.parametrize("flags", ISOLATORS)
 def test_a_volume_without_its_directory_is_not_created_at_a_launch(flags):
     with agent_with_volumes(**flags) as site:
-        # Until the CREATE is acknowledged, the agent can make the directory again.
         site.run("true", resources=(volume(),))
         shutil.rmtree(directory_of(site))
         missing = f"its directory '{directory_of(site)}' is missing"

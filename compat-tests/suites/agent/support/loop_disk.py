@@ -11,6 +11,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from harness import small_disks
+
 PACKAGES = {"ext4": "e2fsprogs", "xfs": "xfsprogs"}
 OPTIONS = {"ext4": "loop,errors=remount-ro", "xfs": "loop,nouuid"}
 
@@ -27,7 +29,7 @@ class LoopDisk:
             pytest.skip(f"not installed: {PACKAGES[kind]}")
 
         self.kind, self.path, self.image = kind, path, images / f"{path.name}.img"
-        self.thawer: subprocess.Popen[bytes] | None = None
+        self.frozen = contextlib.ExitStack()
         run("truncate", f"--size={size}", self.image)
         run(f"mkfs.{kind}", "-q", self.image)
 
@@ -53,18 +55,10 @@ class LoopDisk:
             (self.path / "probe").touch()
 
     def freeze(self) -> None:
-        """Writers cannot even be killed, so the disk is also thawed if this process dies."""
-        self.thawer = subprocess.Popen(
-            ["sh", "-c", 'cat; fsfreeze --unfreeze "$0"', self.path],
-            stdin=subprocess.PIPE,
-            start_new_session=True,
-        )
-        run("fsfreeze", "--freeze", self.path)
+        self.frozen.enter_context(small_disks.frozen(self.path))
 
     def thaw(self) -> None:
-        if self.thawer:
-            self.thawer.communicate()
-            self.thawer = None
+        self.frozen.close()
 
     def cut_power(self) -> None:
         """The next `mount` shows what is on the device now, without any later write."""
