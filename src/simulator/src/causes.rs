@@ -26,6 +26,8 @@ pub enum Subject {
     Disconnected(usize),
     /// An agent's machine lost power, or the agent has been down for the executors' recovery timeout.
     Outage(usize),
+    /// An agent's process has ended while its disk was broken, so it may have sent updates that it never wrote.
+    LostWrites(usize),
     /// A master marks the agent with this ID as unreachable. [`crate::membership`] checks why.
     Unreachable(String),
     /// A hook has given the launch with this index more resources than any offer has.
@@ -124,6 +126,7 @@ impl World {
                 | Subject::LateReader(_)
                 | Subject::LaunchFailed(_)
                 | Subject::Outage(_)
+                | Subject::LostWrites(_)
                 | Subject::Disconnected(_)
                 | Subject::Oversized(_)
                 | Subject::Rescind(_) => 0,

@@ -3,6 +3,7 @@
 use agent_core::Time;
 
 use crate::Tracing;
+use crate::causes::Subject;
 use crate::links::Aftermath;
 use crate::replicas::Replica;
 use crate::schedulers::Scheduler;
@@ -67,6 +68,9 @@ impl World {
     fn stop_agent(&mut self, agent: usize, completed: usize, power_cut: bool) -> usize {
         self.stop_containerizer(agent, power_cut);
         self.disconnect_executors(agent);
+        if self.agents[agent].disk.is_faulty_after(self.now) {
+            self.add_cause(Subject::LostWrites(agent), self.now);
+        }
         let (now, unsynced) = (
             self.agent_now(),
             self.chance(Node::Agent(agent), 1, WRITEBACK),

@@ -253,6 +253,7 @@ impl World {
             || (launch.started_at.is_none_or(|start| start > at)
                 && self.may_be_dropped(launch, at))
             || self.may_be_reported(launch, status, at)
+            || (source == Source::Slave && self.end_was_not_written(index, at))
             || (source == Source::Master && self.may_be_refused(launch, status, at));
         if !justified {
             let invariant = if launch.started() { KILLED } else { DROPPED };
@@ -346,6 +347,18 @@ impl World {
             }
             _ => false,
         }
+    }
+
+    /// The task has exited, and its agent was restarted before it could write how.
+    fn end_was_not_written(&self, index: usize, at: u64) -> bool {
+        let launch = &self.launches[index];
+        let lost = Subject::LostWrites(launch.executor.agent);
+        let mut processes = self.containers.values().flat_map(|one| &one.tasks);
+
+        !processes.any(|process| process.launch == index)
+            && launch
+                .started_at
+                .is_some_and(|start| self.has_cause(start, at, |cause| cause.subject == lost))
     }
 
     /// The faults that kept the launch's agent away still have consequences.
