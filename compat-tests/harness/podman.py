@@ -15,9 +15,13 @@ from .waiting import eventually
 @contextlib.contextmanager
 def service(directory: pathlib.Path, socket: pathlib.Path) -> Iterator[None]:
     SCRATCH.mkdir(exist_ok=True)
+    # Podman 4 would raise the limit of open files, which not every machine allows.
+    (directory / "containers.conf").write_text("[containers]\ndefault_ulimits=[]\n")
+
     # crun refuses hybrid cgroups.
     podman = [
         "env",
+        f"CONTAINERS_CONF={directory}/containers.conf",
         "NETAVARK_FW=iptables",
         "podman",
         "--runtime=runc",

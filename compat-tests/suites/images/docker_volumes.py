@@ -24,9 +24,7 @@ def stderr(site, executor):
 
 def image_with(name, *changes):
     """It has a file in /srv."""
-    dockerd.docker("run", "--name=maker", dockerd.IMAGE, "sh", "-c", "mkdir /srv && : >/srv/file")
-    dockerd.docker("commit", *(f"--change={one}" for one in changes), "maker", name)
-    dockerd.docker("rm", "maker")
+    dockerd.make_image(name, changes=changes, empty=["srv/file"])
     return name
 
 

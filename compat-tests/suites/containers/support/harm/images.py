@@ -17,11 +17,8 @@ def docker_image(is_new: bool) -> str:
 
 def make_docker_images() -> None:
     """The old one has an empty directory, as the images of databases do."""
-    for is_new in (False, True):
-        command = f"mkdir -p {PATH}" + f" && touch {PATH}/.keep" * is_new
-        dockerd.docker("run", "--name=harm", "--net=host", dockerd.IMAGE, "sh", "-c", command)
-        dockerd.docker("commit", "harm", docker_image(is_new))
-        dockerd.docker("rm", "harm")
+    dockerd.make_image(docker_image(is_new=False), empty=[f"{PATH[1:]}/"])
+    dockerd.make_image(docker_image(is_new=True), empty=[f"{PATH[1:]}/.keep"])
 
 
 def mesos_flags(directory: pathlib.Path) -> Json:
