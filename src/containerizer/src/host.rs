@@ -1,6 +1,8 @@
 //! The machine: its resources, processes, cgroups and GPUs, systemd, and the launchers that use them.
 
+pub(crate) mod cgroup_access;
 pub mod cgroups;
+pub(crate) mod daemon_mounts;
 pub mod detect;
 pub mod gpu;
 pub(crate) mod helper;

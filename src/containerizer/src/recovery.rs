@@ -4,6 +4,7 @@
 //! Upstream: `MesosContainerizerProcess::recover`, `__recover`.
 
 mod docker;
+mod docker_logs;
 mod findings;
 mod neighbours;
 mod runtime;

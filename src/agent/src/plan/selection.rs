@@ -71,7 +71,7 @@ impl Selection {
         };
         if selection.mesos {
             errors.extend(resolved.errors.into_iter().map(of_config));
-            errors.keep(check_images(flags, &resolved.isolation));
+            errors.keep(check_images(flags, &resolved.isolation, machine));
             selection.launcher = errors
                 .keep(launcher(&given.launcher))
                 .unwrap_or(LauncherKind::Posix);
@@ -98,6 +98,13 @@ impl Selection {
                 (resolved.isolation, resolved.modules);
         }
         errors.keep(check_pids_limit(flags, &selection.isolation));
+
+        // The POSIX launcher needs no cgroups.
+        let uses_cgroups = selection.docker || selection.launcher == LauncherKind::Linux;
+        if let Some(lack) = machine.cgroup_lack.filter(|_| uses_cgroups) {
+            let warning = format!("Tasks can fail, or lack their statistics. {lack}");
+            selection.warnings.push(warning);
+        }
         selection
     }
 }
@@ -130,7 +137,11 @@ fn launcher(name: &str) -> Result<LauncherKind, PlanError> {
 }
 
 /// What `--image_providers` requires.
-fn check_images(flags: &AgentFlags, isolation: &Isolation) -> Result<(), PlanError> {
+fn check_images(
+    flags: &AgentFlags,
+    isolation: &Isolation,
+    machine: &Machine,
+) -> Result<(), PlanError> {
     let Some(providers) = &flags.images.image_providers else {
         return Ok(());
     };
@@ -141,7 +152,8 @@ fn check_images(flags: &AgentFlags, isolation: &Isolation) -> Result<(), PlanErr
         );
     }
     if flags.containerizer.launcher != "linux" {
-        return refused("The 'linux' launcher must be used for container image support");
+        let error = "The 'linux' launcher must be used for container image support";
+        return refused(&machine.explain_launcher(error));
     }
     let is_known = |name: &&str| {
         ["docker", "appc"]

@@ -201,12 +201,17 @@ async fn run_container(start: &Arc<Start>) -> Result<Handle, String> {
     // It writes what the container prints, as long as that lives.
     tokio::spawn(async move { run.wait().await });
     let pid = found.pid.ok_or("Unable to get executor pid after launch")?;
-    facts.has_pid(pid);
+    // With `--docker_mesos_image`, the task has another container, which its executor starts.
+    if !facts.command_task {
+        facts.has_pid(pid);
+    }
     let handle = Handle::open(pid).map_err(|_| "Unable to get executor pid after launch".to_owned())?;
     let start = Arc::clone(start);
     let record = move || {
         let config = &start.request.config;
-        resources::update(&start.agent, &start.target.facts, pid, &config.resources, &config.limits)?;
+        if !start.target.facts.command_task {
+            resources::update(&start.agent, &start.target.facts, pid, &config.resources, &config.limits)?;
+        }
         watched(&start.request, pid)
     };
     blocking::run(Dependency::Local, record).await??;

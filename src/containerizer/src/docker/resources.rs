@@ -15,6 +15,7 @@ use crate::host::cgroups::Settings as Cgroups;
 use crate::isolators::cgroups::cpu;
 use crate::container::statistics;
 use crate::Config;
+use crate::host::cgroup_access::CgroupLack;
 
 /// What a docker executor has for itself, which is not the container's.
 const EXECUTOR: [(&str, Scalar); 2] =
@@ -40,11 +41,14 @@ pub fn update(
 ) -> Result<(), Error> {
     let limits = Limits::new(requests, limits, config.cgroups.enable_cfs);
     let (cpu, memory) = (cgroup(facts, pid, "cpu")?, cgroup(facts, pid, "memory")?);
+    let failed = |what: &str, error: CgroupError| {
+        Error::new(CgroupLack::explain(&config.cgroups.hierarchy, format_args!("{what}: {error}")), &error)
+    };
     if let Some(cgroup) = &cpu {
-        set_cpus(cgroup, &limits).map_err(|error| Error::caused("Failed to update 'cpu.shares'", &error))?;
+        set_cpus(cgroup, &limits).map_err(|error| failed("Failed to update 'cpu.shares'", error))?;
     }
     if let Some(cgroup) = &memory {
-        set_memory(cgroup, &limits).map_err(|error| Error::caused("Failed to set 'memory.limit_in_bytes'", &error))?;
+        set_memory(cgroup, &limits).map_err(|error| failed("Failed to set 'memory.limit_in_bytes'", error))?;
     }
     if let (Some(cpu), Some(memory)) = (cpu, memory) {
         scope::record(config, facts, &cpu, &memory, &limits);

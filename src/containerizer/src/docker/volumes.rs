@@ -5,7 +5,7 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::path::{Component, Path};
 
-use linux::mounts::Mount;
+use linux::mounts::{self, Mount};
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{Parameter, Resource};
 
@@ -13,12 +13,21 @@ use super::{Target, executor, image};
 use crate::Config;
 use crate::error::Error;
 use crate::files::sandbox;
+use crate::host::daemon_mounts::{self, Propagation, Sight};
 use crate::host::helper;
 use crate::isolators::filesystem_linux::FilesystemLinux;
 use crate::isolators::filesystem_posix::volume_path;
-use crate::placement::site::{self, DockerObstacles, overlap};
+use crate::isolators::shared_mounts;
+use crate::placement::site::{self, DockerObstacles, Site, overlap};
 use crate::placement::{self, Obstacle, Placement, asked_path, persistent};
 use crate::steps::volumes::{self, Placed};
+
+const MAY_NOT_MOUNT: &str = "The agent must run as root to mount. If it runs in a container, start \
+    that with --cap-add=SYS_ADMIN, --security-opt=apparmor=unconfined and -v DIR:DIR:rshared for \
+    its --work_dir";
+const MAY_BE_UNSEEN: &str = "The agent cannot tell whether the Docker daemon sees its mounts. If it \
+    does not, the data of persistent volumes is not kept. If the agent runs in a container, start \
+    that with --pid=host, and with -v DIR:DIR:rshared for its --work_dir.";
 
 /// The absolute paths at which Docker cannot mount the container's volumes. What the image has at
 /// a path plays no part. Blocks.
@@ -101,6 +110,8 @@ pub fn mount(
         }
     }
 
+    let notes = check_sight(agent, target, &site, &mut placements)?;
+
     let (mut parameters, mut covered) = (Vec::new(), Vec::new());
     for (one, path) in placement::executor::staged_for_image(&site, &placements) {
         parameters.extend(parameter(agent, &one.resource, &path));
@@ -110,7 +121,57 @@ pub fn mount(
     target.facts.volume_parameters.get_or_init(|| parameters);
 
     placements.extend(covered);
-    Ok(Placed::of_executor(&site, placements))
+    Ok(Placed {
+        notes,
+        ..Placed::of_executor(&site, placements)
+    })
+}
+
+/// Takes the volumes out of the sandbox if Docker is proven not to see them there, and returns a
+/// warning if that is unknown. Docker gets a volume with an absolute path from its own directory.
+fn check_sight(
+    agent: &Config,
+    target: &Target,
+    site: &Site<'_>,
+    placements: &mut [Placement],
+) -> Result<Vec<String>, Error> {
+    let in_sandbox = |one: &&mut Placement| {
+        let asked = site::Target::parse(asked_path(&one.resource), Some(&agent.sandbox_directory));
+        one.place.is_ok() && !matches!(asked, Ok(site::Target::Image(_)))
+    };
+    let placements = Vec::from_iter(placements.iter_mut().filter(in_sandbox));
+    let Some(first) = placements.first().and_then(|one| one.place.clone().ok()) else {
+        return Ok(Vec::new());
+    };
+
+    let directory = Path::new(&site.config.directory);
+    let around = mounts::around(site.mount_table()?, &directory.canonicalize()?);
+    let propagation = match around {
+        Some(mount) if !mount.is_shared() => Propagation::Never,
+        Some(_) if !shared_mounts::mounts_volumes(agent) => Propagation::Shared,
+        Some(_) | None => Propagation::Unknown,
+    };
+
+    let socket = &target.settings.docker.socket;
+    match daemon_mounts::sight(socket, directory, &first, propagation) {
+        Sight::Sees => Ok(Vec::new()),
+        Sight::Unknown => Ok(vec![MAY_BE_UNSEEN.to_owned()]),
+        Sight::Misses => {
+            // The mount points stay, because a task that runs without its volume writes there.
+            let sandbox = sandbox::hold(directory)?;
+            let mut paths = BTreeSet::new();
+            for placement in placements {
+                paths.extend(std::mem::replace(
+                    &mut placement.place,
+                    Err(Obstacle::Unseen),
+                ));
+            }
+            for path in paths {
+                sandbox::detach_at(&sandbox, path.as_ref())?;
+            }
+            Ok(Vec::new())
+        }
+    }
 }
 
 /// Docker mounts an anonymous volume at a path that the image has `declared`, unless another volume
@@ -143,7 +204,13 @@ fn mount_one(
 
     // On an agent that may not mount, Apache Mesos runs these containers without the volume.
     let is_plain = resources::unmounted::is_mountable(asked_path(&placement.resource));
-    if error.errno() != Some(libc::EPERM) || (is_plain && config.task_info.is_some()) {
+    if !matches!(error.errno(), Some(libc::EPERM | libc::EACCES)) {
+        return Err(error);
+    }
+
+    let is_denied = error.errno() == Some(libc::EPERM);
+    let error = Error::system(format!("{error}. {MAY_NOT_MOUNT}"));
+    if !is_denied || (is_plain && config.task_info.is_some()) {
         return Err(error);
     }
     if let Ok(path) = &placement.place {

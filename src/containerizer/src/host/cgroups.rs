@@ -106,6 +106,7 @@ pub fn enter(settings: &Settings, subsystems: &str) -> Result<(), String> {
         tracing::info!("Moving agent process into its own cgroup for subsystem: {subsystem}");
         let hierarchy = hierarchies
             .prepare(&settings.hierarchy, subsystem, &settings.root)
+            .map_err(|error| crate::host::cgroup_access::CgroupLack::explain(&settings.hierarchy, error))
             .map_err(|e| format!("Failed to prepare cgroup {} for subsystem {subsystem}: {e}", settings.root))?;
         let name = of_agent(&hierarchy, &settings.root);
         let entered = hierarchy.create(&name).and_then(|()| {

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use linux::kernel::Kernel;
 
+use crate::host::cgroup_access::CgroupLack;
 use crate::host::detect;
 
 /// What is known about the machine of an agent. A check that needs an unknown fact is skipped.
@@ -17,6 +18,8 @@ pub struct Machine {
     pub cpus: Option<u64>,
     /// The size of its memory in bytes.
     pub memory: Option<u64>,
+    /// What its container withholds of the cgroups.
+    pub cgroup_lack: Option<CgroupLack>,
     is_local: bool,
 }
 
@@ -28,6 +31,7 @@ impl Machine {
             is_root: Some(nix::unistd::geteuid().is_root()),
             cpus: detect::cpus(),
             memory: detect::memory(),
+            cgroup_lack: CgroupLack::evident(Path::new(linux::cgroups::DEFAULT_BASE)),
             is_local: true,
         }
     }
@@ -40,6 +44,14 @@ impl Machine {
     /// Whether this process sees its files, devices, cgroups and environment.
     pub fn is_local(&self) -> bool {
         self.is_local
+    }
+
+    /// Completes an error about a missing Linux launcher, whose default depends on the cgroups.
+    pub fn explain_launcher(&self, error: &str) -> String {
+        match self.cgroup_lack {
+            Some(lack @ CgroupLack::ReadOnly) => format!("{error}. {lack}"),
+            Some(CgroupLack::PrivateNamespace) | None => error.to_owned(),
+        }
     }
 
     /// The size in bytes of the file system that holds `directory`, or will hold it once it is created.

@@ -120,6 +120,7 @@ impl Cgroups {
         for controller in controllers(isolation, &hierarchies)? {
             let hierarchy = hierarchies
                 .prepare(&settings.hierarchy, controller, &settings.root)
+                .map_err(|error| crate::host::cgroup_access::CgroupLack::explain(&settings.hierarchy, error))
                 .map_err(|error| format!("Failed to prepare hierarchy for the subsystem '{controller}': {error}"))?;
             // The controller may have been mounted or enabled only now.
             requirements::check(controller, &hierarchy, &settings)?;

@@ -213,7 +213,11 @@ impl Isolation {
                 Requirement::LinuxLauncher => (launcher == LauncherKind::Linux, Kind::Flag),
                 Requirement::AnyOf(names) => (names.iter().any(|name| self.has(name)), Kind::Flag),
             };
-            (!is_met).then(|| ConfigError::of_isolator(kind, row.name, message))
+            let message = match requirement {
+                Requirement::LinuxLauncher => machine.explain_launcher(message),
+                Requirement::Root | Requirement::AnyOf(_) => (*message).to_owned(),
+            };
+            (!is_met).then(|| ConfigError::of_isolator(kind, row.name, &message))
         })
     }
 
@@ -258,7 +262,7 @@ pub fn check(config: &Config, machine: &Machine) -> Vec<ConfigError> {
         {
             errors.push(ConfigError::new(
                 Kind::Machine,
-                "the Linux launcher needs root and the cgroup freezer".to_owned(),
+                machine.explain_launcher("the Linux launcher needs root and the cgroup freezer"),
             ));
         }
         errors.extend(

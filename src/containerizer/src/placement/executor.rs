@@ -280,8 +280,10 @@ pub fn after_restart(site: &Site<'_>, resources: &[Resource]) -> Result<Vec<Plac
         }
 
         let usable = paths.into_iter().find(|(occupant, path)| {
-            // As in Apache Mesos, a plain name is mounted again, but no link replaces a file.
+            // As in Apache Mesos, a plain name is mounted again, but no link replaces a file. No
+            // mount reaches a running Docker container.
             let is_restored = path == asked_path(volume)
+                && site.docker.is_none()
                 && is_always_mounted(site, path)
                 && (site.mounts || *occupant == Occupant::Nothing);
             *occupant == Occupant::Volume

@@ -40,6 +40,11 @@ pub(crate) enum Obstacle {
     /// With the path in the persistent volume that Docker covers.
     #[error("the image declares a VOLUME there, which Docker mounts over the persistent one")]
     ImageVolume(PathBuf),
+    #[error(
+        "the Docker daemon does not see the agent's mounts. If the agent runs in a container, give \
+         that its --work_dir as -v DIR:DIR:rshared"
+    )]
+    Unseen,
     #[error("a file or another volume is at that path in the sandbox")]
     Occupied,
     #[error("its directory '{}' is missing", .0.display())]
@@ -89,6 +94,7 @@ impl Obstacle {
             Self::SharedPath => "Give these tasks the same container_path, or launch them singly",
             Self::NeedsMounts => "Use a relative container_path, or add that isolator",
             Self::ImageVolume(_) => "Mount a persistent volume at exactly that path",
+            Self::Unseen => "Launch the task again afterwards",
             Self::NoDirectory(_) => {
                 "Mount the volume's disk or restore the directory, and launch the task again"
             }

@@ -9,6 +9,7 @@ use container_core::{Event, Runtime};
 use docker::{Listed, container_id, container_name, parse_list};
 use stout::Duration;
 
+use super::docker_logs::Logs;
 use super::findings::{Findings, Kind, Recoverable};
 use super::neighbours::{Neighbours, Ownership};
 use crate::container::Container;
@@ -81,6 +82,7 @@ pub(super) async fn recover(
         .flat_map(|listed| parse_list(listed))
         .filter_map(|Listed { name, .. }| Some((container_id(name)?, name)));
     let names: BTreeMap<&str, &str> = names.collect();
+    let logs = Logs::find(containerizer, &executors).await;
     let mut findings = Findings::default();
     for Recoverable {
         container: id,
@@ -117,6 +119,16 @@ pub(super) async fn recover(
         gpus::recover(gpus, settings, &all).await;
     }
     take_over(containerizer, findings);
+    if !logs.is_empty() {
+        let (this, settings, listed) = (containerizer.clone(), settings.clone(), listed.clone());
+        tokio::spawn(async move {
+            let listed = match listed {
+                Some(listed) => listed,
+                None => list(&settings).await,
+            };
+            logs.resume(this, listed).await;
+        });
+    }
     if settings.sessions && !known.is_empty() {
         tokio::spawn(docker_session::end_leftovers(
             containerizer.sessions.clone(),

@@ -11,6 +11,7 @@ use proto::mesos::slave::ContainerLaunchInfo;
 use super::start;
 use crate::error::Error;
 use crate::ContainerId;
+use crate::host::cgroup_access::CgroupLack;
 use crate::host::cgroups::{self, Settings};
 use crate::host::process;
 use crate::host::spawn::{Command, Enter};
@@ -46,7 +47,9 @@ impl LinuxLauncher {
     pub fn new(settings: Settings, systemd: bool) -> Result<LinuxLauncher, String> {
         let found = Hierarchies::at(&settings.hierarchy);
         let prepare = |controller| found.prepare(&settings.hierarchy, controller, &settings.root);
-        let freezer = prepare("freezer").map_err(|error| format!("Failed to create Linux launcher: {error}"))?;
+        let freezer = prepare("freezer").map_err(|error| {
+            CgroupLack::explain(&settings.hierarchy, format_args!("Failed to create Linux launcher: {error}"))
+        })?;
         tracing::info!("Using {} as the freezer hierarchy for the Linux launcher", freezer.path.display());
         let mut hierarchies = vec![freezer];
         if systemd && hierarchies[0].version == Version::V1 {
@@ -93,7 +96,8 @@ impl LinuxLauncher {
             // Nobody else knows of the process. It waits for its release, and has no children.
             process::end_child(pid);
             let _ = self.destroy(id, None);
-            return Err(format!("Failed to assign process to cgroup: {error}"));
+            let error = format!("Failed to assign process to cgroup: {error}");
+            return Err(CgroupLack::explain(&self.settings.hierarchy, error));
         }
         Ok(pid)
     }
