@@ -5,6 +5,7 @@
 //! found, among the processes.
 
 mod agent_id;
+mod own_container;
 mod pid_namespace;
 mod tokens;
 
@@ -68,6 +69,9 @@ pub async fn check(flags: &AgentFlags, agent: Predecessor<'_>, report: &mut Repo
         Some(address) => peers::ask(peers::server(Daemon::Agent, address).agent_report()).await,
         None => None,
     };
+    let pid = agent_id::listener(agent.local);
+    own_container::check(flags, pid, state.as_ref(), report);
+
     let (agent_id, is_outside_work_dir) = identify(flags, &agent, state.as_ref(), report);
     let processes = agent_id.map(|id| executors::find(&id)).unwrap_or_default();
     let own_checkpoints = agent.checkpoints.filter(|_| !is_outside_work_dir);

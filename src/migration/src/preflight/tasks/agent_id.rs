@@ -21,12 +21,16 @@ pub fn in_work_dir(work_dir: &str) -> io::Result<Option<String>> {
     }
 }
 
-/// The ID in the work directory of the agent that listens at this `ip:port`.
-pub fn of_listener(address: &str) -> Option<String> {
+/// The process of the agent that listens at this `ip:port`.
+pub fn listener(address: &str) -> Option<u32> {
     let socket = listening_socket(address.parse().ok()?)?;
     let mut agents = executors::agents().into_iter();
-    let pid = agents.find(|pid| has_socket(*pid, socket))?;
+    agents.find(|pid| has_socket(*pid, socket))
+}
 
+/// The ID in the work directory of that agent.
+pub fn of_listener(address: &str) -> Option<String> {
+    let pid = listener(address)?;
     let work_dir = Settings::of_process(pid).ok()?.flag("work_dir")?;
     in_work_dir(&executors::as_seen_by(pid, &work_dir)).ok()?
 }
