@@ -7,12 +7,12 @@ import tempfile
 from .cluster import REPOSITORY
 
 UNTAR = "tar -x --wildcards '*/share/doc/mesos/*'"
-#: By the last suffix of the package, which is $0. A `.tar` is the OCI image, with one layer.
+#: By the last suffix of the package, which is $0. A `.tar` has the OCI images, with one layer.
 EXTRACT = {
     ".deb": f'dpkg-deb --fsys-tarfile "$0" | {UNTAR}',
     ".rpm": "rpm2cpio \"$0\" | cpio -id --quiet '*/share/doc/mesos/*'",
     ".gz": f'{UNTAR} -zf "$0"',
-    ".tar": f'''tar -xOf "$0" "$(tar -xOf "$0" manifest.json | grep -oP '"Layers": \\["\\K[^"]+')" | {UNTAR}''',
+    ".tar": f'''tar -xOf "$0" "$(tar -xOf "$0" manifest.json | grep -oP '"Layers": \\["\\K[^"]+' | sort -u)" | {UNTAR}''',
 }
 
 

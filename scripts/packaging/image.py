@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Makes an OCI image of the Debian package, as an archive that `docker load` takes. Needs root, and no docker daemon.
+"""Makes the OCI images of the Debian package, as one archive that `docker load` takes. Needs root, and no docker daemon.
 
     image.py PACKAGE ARCHIVE [SYSTEM]     SYSTEM is a directory from base-system; the default has this machine's release
 """
@@ -13,9 +13,23 @@ import subprocess
 import sys
 import tempfile
 
-NAME, TAG = "mesos", "1.11.0"
-TYPE = "application/vnd.oci.image"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#: Every release has this tag, and one with its own number.
+TAG = "1.11.0"
+#: They share one layer. The daemons' images start as Mesosphere's do. A recipe that gives the
+#: master arguments replaces `Cmd`, and so keeps the replicated log.
+IMAGES: dict[str, dict[str, list[str]]] = {
+    "mesos": {"Cmd": ["mesos", "--help"]},
+    "mesos-master": {
+        "Entrypoint": ["mesos-master"],
+        "Cmd": ["--registry=in_memory"],
+        # Like the package, it opens no sandbox through the master when it replaces Apache's.
+        "Env": [f"PATH={PATH}", "MESOS_AGENT_PROXY=false"],
+    },
+    "mesos-slave": {"Entrypoint": ["mesos-slave"]},
+}
+RELEASE = pathlib.Path(__file__).resolve().parents[2] / "RELEASE"
+TYPE = "application/vnd.oci.image"
 
 
 def run(*command: str | pathlib.Path) -> str:
@@ -49,27 +63,43 @@ def write(file: pathlib.Path, value: object) -> pathlib.Path:
     return file
 
 
+def annotations(name: str, tag: str) -> dict[str, str]:
+    """Tools select an image of the archive by its reference. That of `mesos` is only its tag."""
+    return {
+        "io.containerd.image.name": f"docker.io/library/{name}:{tag}",
+        "org.opencontainers.image.ref.name": tag if name == "mesos" else f"{name}:{tag}",
+    }
+
+
 def lay_out(root: pathlib.Path, architecture: str, layout: pathlib.Path) -> None:
     new = layout / "blobs/sha256/new"
     new.parent.mkdir(parents=True)
     run("tar", "--numeric-owner", "--exclude=./dev/*", "-C", root, "-cf", new, ".")
     layer = blob(new, "layer.v1.tar")
-    settings = {
-        "created": datetime.datetime.now(datetime.timezone.utc).isoformat(),
-        "architecture": architecture,
-        "os": "linux",
-        "config": {"Env": [f"PATH={PATH}"], "Cmd": ["mesos", "--help"]},
-        "rootfs": {"type": "layers", "diff_ids": [layer["digest"]]},
-    }
-    config = blob(write(new, settings), "config.v1+json")
-    parts = {"schemaVersion": 2, "mediaType": f"{TYPE}.manifest.v1+json", "config": config, "layers": [layer]}
-    manifest = blob(write(new, parts), "manifest.v1+json")
-    manifest["annotations"] = {"io.containerd.image.name": f"docker.io/library/{NAME}:{TAG}", "org.opencontainers.image.ref.name": TAG}
-    write(layout / "index.json", {"schemaVersion": 2, "manifests": [manifest]})
+    tags = [TAG, RELEASE.read_text().strip()]
+
+    manifests, for_old_engines = [], []
+    for name, start in IMAGES.items():
+        settings = {
+            "created": datetime.datetime.now(datetime.timezone.utc).isoformat(),
+            "architecture": architecture,
+            "os": "linux",
+            "config": {"Env": [f"PATH={PATH}"], **start},
+            "rootfs": {"type": "layers", "diff_ids": [layer["digest"]]},
+        }
+        config = blob(write(new, settings), "config.v1+json")
+        parts = {"schemaVersion": 2, "mediaType": f"{TYPE}.manifest.v1+json", "config": config, "layers": [layer]}
+        manifest = blob(write(new, parts), "manifest.v1+json")
+        manifests += [manifest | {"annotations": annotations(name, tag)} for tag in tags]
+
+        config_path, layer_path = (f"blobs/{part['digest']}".replace(":", "/") for part in (config, layer))
+        names = [f"{name}:{tag}" for tag in tags]
+        for_old_engines.append({"Config": config_path, "RepoTags": names, "Layers": [layer_path]})
+
+    write(layout / "index.json", {"schemaVersion": 2, "manifests": manifests})
     write(layout / "oci-layout", {"imageLayoutVersion": "1.0.0"})
     # What engines before 25 read.
-    config_path, layer_path = (f"blobs/{part['digest']}".replace(":", "/") for part in (config, layer))
-    write(layout / "manifest.json", [{"Config": config_path, "RepoTags": [f"{NAME}:{TAG}"], "Layers": [layer_path]}])
+    write(layout / "manifest.json", for_old_engines)
 
 
 def main() -> None:

@@ -16,7 +16,7 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from formats.machine import GATEWAY, own_network
-from harness import cgroups, dockerd, http, machines, messages, privileges
+from harness import cgroups, compose, dockerd, http, machines, messages, privileges
 from harness.batch import Batch
 from harness.cluster import REPOSITORY
 from harness.long import long
@@ -280,9 +280,8 @@ def test_the_image_runs_the_example_of_the_manual(release, build, network):
         pytest.skip(reason)
     image = only(release, "*.oci.tar")
     assert_has_notices(image, static_openssl=True)
-    with machines.boot("agent1", [release], systemd=True) as machine:
-        machine.run(f"systemctl start docker; ln -s '{image}'")
-        assert "TASK_FINISHED" in machine.run(blocks("docs/guides/daemons-in-containers.md", "sh"), 600)
+    with compose.boot(image) as machine:
+        compose.follow_guide(machine)
         assert running_commits(machine) == [build["commit"]] * 2
 
 

@@ -191,14 +191,6 @@ def test_each_package_has_the_notice_and_the_third_party_licenses(packages, suff
     assert_has_notices(packages[suffix])
 
 
-@long
-def test_a_task_outlives_the_container_of_its_agent(packages, boot):
-    host = boot("agent1")
-    host.give(packages[".tar"])
-    host.run("dockerd --bridge=none --iptables=false --ip6tables=false &>/var/log/units &\nuntil docker info &>/dev/null; do sleep 0.5; done")
-    host.run("".join(script for _, script in blocks("docs/guides/daemons-in-containers.md")))
-
-
 #: The files of a package of Apache Mesos that matter here.
 THEIR_RPM = """Name: mesos
 Version: 1.11.0
