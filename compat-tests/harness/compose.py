@@ -25,7 +25,7 @@ docker create --name=maker mesos:1.11.0
 mkdir -p zookeeper/{{data,datalog}}
 printf '%s\\n' dataDir=/data dataLogDir=/datalog clientPort=2181 admin.enableServer=false \
   >zookeeper/zoo.cfg
-tar -c -C / {java} usr/share/java etc/java* -C "$PWD/zookeeper" . | docker cp - maker:/
+tar -c -C / {java} usr/share/java $(cd /; echo etc/java*) -C "$PWD/zookeeper" . | docker cp - maker:/
 docker commit --change='CMD /{java}/bin/java -Xmx128m -XX:TieredStopAtLevel=1 -cp "{jars}" {main} \
   /zoo.cfg' maker zookeeper:3.9
 docker rm maker

@@ -1,6 +1,7 @@
 """The images of the daemons, and the compose file that switches to them and back."""
 
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -39,6 +40,11 @@ n=0; while n=$((n + 1)); do echo $n >>$MESOS_SANDBOX/data/rows; echo line $n; sl
 
 @pytest.fixture(scope="module")
 def archive():
+    """That of a release in COMPAT_RELEASE_DIR, or else a new one."""
+    if release := os.environ.get("COMPAT_RELEASE_DIR"):
+        yield next(pathlib.Path(release).glob("*.oci.tar"))
+        return
+
     directory = scratch("images")
     make(directory, BIN_DIR, "deb,image")
     yield next(directory.glob("*.oci.tar"))
