@@ -181,8 +181,12 @@ def test_a_volume_for_a_running_executor_is_not_mounted_where_a_link_leads(site)
     site.scheduler.update_to(first, "TASK_RUNNING")
     (site.sandbox(first) / "data").symlink_to(site.private)
     os.lchown(site.sandbox(first) / "data", NOBODY, NOBODY)
-    status = site.end(site.launch_group(site.task("true", disks=(site.volume()[0],)), executor_id={"value": first}))
-    assert REFUSAL in status["message"] and str(site.private) not in mounts(site)
+    volume, path = site.volume()
+    second = site.launch_group(site.task(": >data/file; sleep 1000", disks=(volume,)), executor_id={"value": first})
+
+    # The task has a sandbox of its own, so it gets the volume all the same.
+    eventually((path / "file").exists, 30, f"{second} has written to its volume")
+    assert str(site.private) not in mounts(site) and not (site.private / "file").exists()
 
 
 def test_a_shared_volume_keeps_its_owner_while_it_is_used(site):
