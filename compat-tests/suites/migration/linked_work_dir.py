@@ -80,6 +80,18 @@ def test_the_check_fails_with_any_isolators_and_names_the_real_path(run, tmp_pat
     assert problem in output
 
 
+@pytest.mark.parametrize("work_dir", ["real", "link"])
+def test_a_linked_directory_of_sandboxes_fails_it_until_a_mount_replaces_the_link(run, work_dir):
+    linked = f"mv real/slaves big; ln -s ../big real/slaves; {MOUNT_VOLUME}"
+    status, output = run(f"{linked}; {check(work_dir)}")
+    assert status == 1 and "1 mounted volume(s), because --work_dir has a symbolic link" in output
+    assert "/real/slaves with a directory, and mount" in output
+
+    remedy = "rm real/slaves; mkdir real/slaves; mount --rbind big real/slaves"
+    status, output = run(f"{MOUNT_VOLUME}; {remedy}; {check('real')}")
+    assert status == 0 and "symbolic link" not in output, output
+
+
 @pytest.mark.parametrize(
     "script",
     [

@@ -19,7 +19,7 @@ UNITS = "/etc/systemd/system"
 ENTRY = "# a comment\n/srv/disk /var/lib/mesos none bind,noauto 0 0"
 RESET = f"""
 for path in /var/lib/mesos /srv/data; do while umount $path; do :; done; done
-rm -rf /var/lib/mesos /srv/* /etc/fstab {UNITS}/{{*.mount,mesos*,local-fs.target.requires}}
+rm -rf /var/lib/mesos /srv/* /dev/disk /etc/fstab {UNITS}/{{*.mount,mesos*,local-fs.target.requires}}
 mkdir -p /srv/disk /srv/data /var/lib
 """
 DAEMONS = {"agent": "--master=127.0.0.1:1", "master": "--quorum=1"}
@@ -74,8 +74,45 @@ def test_an_agents_own_bind_mount_does_not_count_as_the_entrys(machine):
     machine.write({"/etc/fstab": ENTRY})
     assert len(findings(machine)[0]) == 1
 
+    machine.write({"/etc/fstab": "/dev/gone /var/lib/mesos btrfs noauto 0 0"})
+    assert len(findings(machine)[0]) == 1
+
     machine.write({"/etc/fstab": "/var/lib/mesos /var/lib/mesos none bind,shared 0 0"})
     assert findings(machine) == [[], []]
+
+
+def test_an_entry_for_a_missing_disk_counts_without_data_and_below_another_mount(machine):
+    machine.write({"/etc/fstab": "UUID=12ab /var/lib/mesos ext4 defaults,nofail 0 2"})
+    machine.run("mkdir -p /var/lib/mesos /dev/disk/by-uuid")
+    (problem,), warnings = findings(machine)
+    assert "line 1 of /etc/fstab names a disk that is missing" in problem and not warnings
+
+    machine.run("mount --bind /srv/disk /var/lib/mesos")
+    problems, (warning,) = findings(machine)
+    assert "would not start after a boot" in warning and not problems
+
+    machine.run("umount /var/lib/mesos; touch /dev/disk/by-uuid/12ab")
+    assert findings(machine) == [[], []]
+
+
+def test_at_a_link_only_a_mount_unit_counts_because_systemd_resolves_an_entry(machine):
+    machine.write({"/etc/fstab": ENTRY})
+    machine.run("mkdir /srv/data/meta; ln -s /srv/data /var/lib/mesos")
+    assert findings(machine) == [[], []]
+
+    machine.write({f"{UNITS}/var-lib-mesos.mount": bind_unit("/var/lib/mesos", "")})
+    assert len(findings(machine)[0]) == 1
+    assert "refused" in machine.run("systemctl start var-lib-mesos.mount || echo refused")
+
+
+def test_the_unit_that_runs_counts_and_not_the_idle_one_of_the_package(machine):
+    machine.write({"/etc/fstab": ENTRY})
+    machine.write({f"{UNITS}/mesos-agent.service": "[Service]\nExecStart=/bin/sleep 1000"})
+    machine.run("mkdir -p /var/lib/mesos/meta; systemctl daemon-reload; systemctl start mesos-agent")
+    try:
+        assert findings(machine) == [[], []]
+    finally:
+        machine.run("systemctl stop mesos-agent")
 
 
 def test_an_entry_counts_only_if_the_unit_that_will_run_requires_it(machine):

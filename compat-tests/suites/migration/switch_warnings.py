@@ -107,10 +107,15 @@ def test_both_name_the_volumes_that_apaches_agent_skips(daemons, tmp_path, check
     flags = [*successor.arguments(), "--reconfiguration_policy=additive"]
     flags = [flag for flag in flags if not flag.startswith("--work_dir=")]
     command = [BIN_DIR / "mesos-preflight", "-ojson", "agent", f"--work_dir={site.agent.work_dir}"]
-    done = subprocess.run(
-        [*command, *flags], capture_output=True, env=plain_environment(), check=False
-    )
-    assert skipped(json.loads(done.stdout)["warnings"]) == expected, done
+
+    # An isolator that the operator adds for the switch does not help the running pod.
+    with_isolator = [flag for flag in flags if not flag.startswith("--isolation=")]
+    with_isolator.append("--isolation=posix/cpu,volume/sandbox_path")
+    for given in (flags, with_isolator):
+        done = subprocess.run(
+            [*command, *given], capture_output=True, env=plain_environment(), check=False
+        )
+        assert skipped(json.loads(done.stdout)["warnings"]) == expected, done
 
 
 def test_preflight_says_if_the_agent_hides_tasks_without_checkpoint_that_may_have_volumes(daemons):
@@ -283,6 +288,15 @@ def test_a_closed_proxy_gets_a_warning_only_before_a_rollback_that_reopens_it(da
 
     assert not names_proxy() and not names_proxy("--rollback-to=1.11")
     assert names_proxy("--rollback-to=0.8")
+
+    # The warning's remedy ends it.
+    for paths, is_named in ((["/agent-proxy"], True), (["/agent-proxy", "/task-command"], False)):
+        rules = json.dumps({"disabled_endpoints": {"paths": paths}})
+        flags = ["--ip=127.0.0.1", "--port=0", "--registry=in_memory", f"--firewall_rules={rules}"]
+        found = preflight(
+            "--rollback-to=0.8", "master", *flags, status=0, MESOS_AGENT_PROXY="false"
+        )
+        assert ("/agent-proxy" in str(found["warning"])) == is_named
 
 
 @privileges.needs(privileges.MOUNTS)

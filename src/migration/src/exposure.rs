@@ -32,13 +32,21 @@ pub fn warnings(has_agent_proxy: bool, rules: Option<&Firewall>) -> Vec<String> 
     proxy.into_iter().chain(firewall).collect()
 }
 
+/// Whether the rules also keep a release without `--agent_proxy` from serving what it closes.
+pub fn replace_the_flag(rules: &Firewall) -> bool {
+    OF_AGENT_PROXY.iter().all(|route| is_closed(route, rules))
+}
+
+fn is_closed(route: &str, rules: &Firewall) -> bool {
+    let mut disabled = rules.disabled_endpoints.iter().flat_map(|all| &all.paths);
+    disabled.any(|rule| closes(rule, route))
+}
+
 fn left_open(has_agent_proxy: bool, rules: &Firewall) -> Option<String> {
-    let disabled = rules.disabled_endpoints.as_ref();
-    let disabled = disabled.map_or(&[][..], |endpoints| &endpoints.paths);
     let served = ADDED
         .iter()
         .filter(|route| has_agent_proxy || !OF_AGENT_PROXY.contains(route));
-    let open = served.filter(|route| !disabled.iter().any(|rule| closes(rule, route)));
+    let open = served.filter(|route| !is_closed(route, rules));
     let open: Vec<String> = open.map(|route| format!("/master{route}")).collect();
 
     let kills = open.iter().any(|path| path.ends_with("/kill-task"));

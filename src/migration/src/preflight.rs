@@ -68,7 +68,7 @@ or of Mesos in Rust (0.1 or later) from taking over from this release.
 The rules are those of its last patch release.
 
 With --fstab, it checks only whether the packages' systemd units would mount an unused entry of
-/etc/fstab over data. It prints nothing if they would not.
+/etc/fstab over data, or need a missing disk. It prints nothing if they would not.
 
 Exit status: 0 if it would start, 1 if there are problems, 2 if the check could not be run.
 ";

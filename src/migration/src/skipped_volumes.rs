@@ -22,6 +22,13 @@ pub struct Agent {
     pub default_container: Value,
 }
 
+/// Whether an agent with this `--isolation` provides PARENT volumes.
+pub fn has_parent_volumes(isolation: &str) -> bool {
+    // The first implies the second.
+    let mut names = isolation.split(',').map(str::trim);
+    names.any(|name| ["filesystem/linux", "volume/sandbox_path"].contains(&name))
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cause {
     ExecutorInDocker,

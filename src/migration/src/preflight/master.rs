@@ -89,14 +89,15 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
 
 fn check_added_routes(flags: &MasterFlags, rollback_to: Option<Release>, report: &Report) {
     let has_agent_proxy = flags.security.agent_proxy;
+    let rules = flags.security.firewall_rules.as_deref();
+    let would_reopen = !has_agent_proxy && !rules.is_some_and(exposure::replace_the_flag);
     match rollback_to {
         None => {
-            let rules = flags.security.firewall_rules.as_deref();
             for text in exposure::warnings(has_agent_proxy, rules) {
                 report.warn(text);
             }
         }
-        Some(target) if target.is_own() && target < FIRST_THAT_CLOSES && !has_agent_proxy => {
+        Some(target) if target.is_own() && target < FIRST_THAT_CLOSES && would_reopen => {
             report.warn(format!(
                 "rollback: {} has no --agent_proxy, so it serves sandboxes through /agent-proxy \
                  and commands through /task-command again: to close them, add both to \

@@ -57,8 +57,10 @@ pub fn check_fstab(report: &mut Report) -> std::io::Result<()> {
     Ok(())
 }
 
+/// An operator's own `mesos-agent.service` can run beside the package's idle `mesos-slave.service`.
 fn service(daemon: Daemon) -> Option<Unit> {
-    Unit::of_packages(daemon).find(|unit| unit.file().is_some())
+    let defined = Unit::of_packages(daemon).filter(|unit| unit.file().is_some());
+    defined.min_by_key(|unit| unit.value("MainPID") == "0")
 }
 
 /// The directories whose mounts the unit requires, once our package is installed.
@@ -82,29 +84,46 @@ fn check_unused(required: &BTreeSet<PathBuf>, table: &[Mount], report: &mut Repo
     let entries = fstab::read();
     let has_systemd = Path::new("/run/systemd/system").is_dir();
 
-    // systemd resolves a link in an entry, which then belongs to another path.
-    for path in required.iter().filter(|path| !has_link(path)) {
+    for path in required {
+        // systemd resolves a link in an entry, which then belongs to another path.
         let entry = entries.iter().find(|entry| entry.is_for(path));
-        if is_mounted(table, path, entry) || !has_files(path) {
-            continue;
-        }
-        let Some(origin) = origin(path, entry) else {
+        let entry = entry.filter(|_| !has_link(path));
+        let is_mounted = is_mounted(table, path, entry);
+        let Some(text) = harm(path, entry, is_mounted) else {
             continue;
         };
 
-        let text = format!(
-            "{} has data, and {origin} is not mounted. The package's systemd unit would mount it \
-             over that data, or not start if the disk is gone: remove it and run `systemctl \
-             daemon-reload`, or move the data to that disk ({MANUAL})",
-            quote(path)
-        );
-        // Another init system does not use the unit.
-        if has_systemd {
+        // Another init system does not use the unit, and a mount that exists lasts until a boot.
+        if has_systemd && !is_mounted {
             report.problem(text);
         } else {
             report.warn(text);
         }
     }
+}
+
+/// What the unit's need for a mount at `path` would do to the daemon, if anything.
+fn harm(path: &Path, entry: Option<&fstab::Entry>, is_mounted: bool) -> Option<String> {
+    let covers_data = !is_mounted && has_files(path);
+    if !covers_data && !entry.is_some_and(fstab::Entry::lacks_its_disk) {
+        return None;
+    }
+
+    let (origin, path) = (origin(path, entry)?, quote(path));
+    Some(if covers_data {
+        format!(
+            "{path} has data, and {origin} is not mounted. The package's systemd unit would mount \
+             it over that data, or not start if the disk is gone: remove it and run `systemctl \
+             daemon-reload`, or move the data to that disk ({MANUAL})"
+        )
+    } else {
+        let when = if is_mounted { " after a boot" } else { "" };
+        format!(
+            "the package's systemd unit needs {path}, and {origin} names a disk that is missing, \
+             so the daemon would not start{when}: attach that disk, or correct or remove the \
+             entry and run `systemctl daemon-reload` ({MANUAL})"
+        )
+    })
 }
 
 /// What defines a mount at `path`, if anything does.
@@ -132,9 +151,11 @@ fn has_files(path: &Path) -> bool {
 
 /// An agent binds its work directory over itself, which hides an unused entry until the next boot.
 fn is_mounted(table: &[Mount], path: &Path, entry: Option<&fstab::Entry>) -> bool {
-    let may_mirror = entry.is_none_or(fstab::Entry::may_show_the_same_directory);
+    let may_mirror = |mount: &Mount| {
+        entry.is_none_or(|entry| entry.may_show_the_same_directory(&mount.filesystem))
+    };
     let mut at_path = table.iter().filter(|mount| mount.target == path);
-    at_path.any(|mount| may_mirror || !is_self_bind(table, mount))
+    at_path.any(|mount| may_mirror(mount) || !is_self_bind(table, mount))
 }
 
 fn is_self_bind(table: &[Mount], mount: &Mount) -> bool {

@@ -66,9 +66,16 @@ pub async fn check(
         tell_of_unseen(&created, &groups, report);
     }
 
+    // Before a switch, the operator may already have added isolators that the running tasks lack.
+    let running = predecessor.answered.filter(|_| rollback_to.is_none());
+    let has_parent_volumes = match isolation_at(running).await {
+        Some(names) => skipped_volumes::has_parent_volumes(&names),
+        None => isolation.has("volume/sandbox_path"),
+    };
+
     let default_container = flags.containerizer.default_container_info.as_ref();
     let agent = Agent {
-        has_parent_volumes: isolation.has("volume/sandbox_path"),
+        has_parent_volumes,
         default_container: default_container
             .map_or(Value::Null, |info| json(proto::json::to_string(&**info))),
     };
@@ -86,6 +93,12 @@ pub async fn check(
             warn_of_absolute_paths(used.chain(&created), report);
         }
     }
+}
+
+/// The `--isolation` of the agent at this address, if it shows its flags.
+async fn isolation_at(address: Option<&str>) -> Option<String> {
+    let server = peers::server(Daemon::Agent, address?);
+    peers::ask(server.daemon_flags()).await?.remove("isolation")
 }
 
 fn json(text: String) -> Value {

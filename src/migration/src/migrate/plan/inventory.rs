@@ -33,15 +33,12 @@ pub struct Inventory<'a> {
 
 impl<'a> Host<'a> {
     fn of(machine: &'a Machine) -> Self {
-        // The first implies the second. Without the flags, no warning may rest on their absence.
-        let gives_parent_volumes =
-            |name| ["filesystem/linux", "volume/sandbox_path"].contains(&name);
         let isolation = machine.flag("isolation");
         let default_container = machine.flag("default_container_info");
 
         let settings = skipped_volumes::Agent {
-            has_parent_volumes: isolation
-                .is_none_or(|list| list.split(',').map(str::trim).any(gives_parent_volumes)),
+            // Without the flags, no warning may rest on their absence.
+            has_parent_volumes: isolation.is_none_or(skipped_volumes::has_parent_volumes),
             default_container: default_container
                 .and_then(text_format::to_json)
                 .unwrap_or_default(),

@@ -1,14 +1,19 @@
-//! The entries of `/etc/fstab`. It keeps neither their options nor their sources, which can have
-//! passwords.
+//! The entries of `/etc/fstab`. It keeps neither their options nor their network sources, which can
+//! have passwords.
 
 use std::path::{Path, PathBuf};
+
+/// Where udev puts its links to disks.
+const DISKS: &str = "/dev/disk";
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Entry {
     /// Counted from 1.
     pub line: usize,
     target: PathBuf,
-    may_mirror: bool,
+    device: Option<PathBuf>,
+    is_self_bind: bool,
+    is_btrfs: bool,
 }
 
 impl Entry {
@@ -19,9 +24,16 @@ impl Entry {
                 && self.target.canonicalize().is_ok_and(|real| real == path))
     }
 
-    /// Whether its mount can look like a directory that is bound over itself.
-    pub fn may_show_the_same_directory(&self) -> bool {
-        self.may_mirror
+    /// Whether its mount can look like a directory of `filesystem` that is bound over itself.
+    pub fn may_show_the_same_directory(&self, filesystem: &str) -> bool {
+        // A subvolume of btrfs can be mounted at the place where it already is.
+        self.is_self_bind || (self.is_btrfs && filesystem == "btrfs")
+    }
+
+    /// False without udev, as in a container, where systemd waits for no device.
+    pub fn lacks_its_disk(&self) -> bool {
+        let is_missing = |device: &Path| device.try_exists().is_ok_and(|exists| !exists);
+        Path::new(DISKS).is_dir() && self.device.as_deref().is_some_and(is_missing)
     }
 }
 
@@ -43,13 +55,31 @@ fn parse_line(number: usize, line: &str) -> Option<Entry> {
     let source = fields.next().filter(|source| !source.starts_with('#'))?;
     let target = fields.next().filter(|target| target.starts_with('/'))?;
 
-    // A subvolume of btrfs can be mounted at the place where it already is.
-    let may_mirror = Path::new(source) == Path::new(target) || fields.next() == Some("btrfs");
     Some(Entry {
         line: number,
         target: target.replace(r"\040", " ").replace(r"\134", r"\").into(),
-        may_mirror,
+        device: device(source),
+        is_self_bind: Path::new(source) == Path::new(target),
+        is_btrfs: fields.next() == Some("btrfs"),
     })
+}
+
+/// The file that systemd waits for. `None` for other sources, and for names that need escapes.
+fn device(source: &str) -> Option<PathBuf> {
+    let is_plain = |text: &str, signs: &str| {
+        let mut characters = text.chars();
+        characters.all(|one| one.is_ascii_alphanumeric() || signs.contains(one))
+    };
+    if source.starts_with("/dev/") {
+        // The initial RAM disk's name for the root device need not exist.
+        return (is_plain(source, "/-_.:") && source != "/dev/root").then(|| source.into());
+    }
+
+    let (tag, value) = source.split_once('=')?;
+    let value = value.trim_matches(['"', '\'']);
+    let is_tag = ["UUID", "LABEL", "PARTUUID", "PARTLABEL"].contains(&tag);
+    (is_tag && is_plain(value, "-_.:"))
+        .then(|| format!("{DISKS}/by-{}/{value}", tag.to_lowercase()).into())
 }
 
 #[cfg(test)]
@@ -67,7 +97,7 @@ mod tests {
         let entries = parse(TABLE);
         let found = |path: &str| {
             let entry = entries.iter().find(|one| one.is_for(Path::new(path)))?;
-            Some((entry.line, entry.may_show_the_same_directory()))
+            Some((entry.line, entry.may_show_the_same_directory("btrfs")))
         };
 
         assert_eq!(entries.len(), 3);
@@ -75,6 +105,21 @@ mod tests {
         assert_eq!(found("/srv/a b"), Some((6, true)));
         assert_eq!(found("/data"), Some((7, true)));
         assert_eq!(found("/var/lib"), None);
+        assert!(!entries[2].may_show_the_same_directory("ext4"));
+    }
+
+    #[test]
+    fn only_plain_names_of_local_disks_give_a_device() {
+        for (source, path) in [
+            ("/dev/xvdf", "/dev/xvdf"),
+            ("UUID=12AB-34cd", "/dev/disk/by-uuid/12AB-34cd"),
+            ("LABEL=\"data\"", "/dev/disk/by-label/data"),
+        ] {
+            assert_eq!(device(source), Some(path.into()));
+        }
+        for source in [r"LABEL=a\040b", "LABEL=/var", "nas:/a=b", "/srv/a", "tmpfs"] {
+            assert_eq!(device(source), None, "{source}");
+        }
     }
 
     #[test]
