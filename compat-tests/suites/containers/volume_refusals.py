@@ -139,6 +139,27 @@ def test_a_pod_with_a_user_that_cannot_write_ends_as_a_whole():
         assert rows(site) == ["stored"]
 
 
+def test_the_rules_apply_to_a_volume_below_a_parent_volume():
+    whole = sandbox_path("PARENT", ".", "pod")
+    with agent_with_volumes("abc", **DEFAULTS) as site:
+
+        def stranger(name, disks=()):
+            command = writes(name, "pod/shared")
+            return member(name, command, disks, user="nobody", container=with_volumes(whole))
+
+        # This task has its own volume, although it lacks its executor's sandbox.
+        fill(site, "b")
+        start_group(site, "own", stranger("owner", [volume("b")]))
+
+        start_group(site, "empty", stranger("first"), disks=[volume("c", "shared")])
+        (line,) = eventually(lambda: unmounted(site.agent.master), 60, "doctor warns")
+        assert "'c' is not mounted at 'pod/shared'" in line
+
+        fill(site)
+        launch_group(site, "filled", stranger("second"), disks=[volume("a", "shared")])
+        assert "'a' has files, but cannot be mounted at 'pod/shared'" in refusal(site, "second")
+
+
 def test_the_remedy_for_mixed_users_works_with_a_volume_that_has_files():
     shared = with_volumes(sandbox_path("PARENT", "shared", "data"))
     flags = {"isolation": "filesystem/linux,volume/sandbox_path", "volume_gid_range": "[9000-9100]"}
@@ -197,6 +218,9 @@ def test_a_read_only_volume_that_is_linked_is_announced_as_writable(isolation):
 def assert_survives_restarts(site, names, count):
     """They run without a volume that has files by now."""
     for _ in range(count):
+        # Doctor reuses an agent's reply for a second.
+        site.agent.kill()
+        eventually(lambda: not unmounted(site.agent.master), 60, "doctor misses the agent")
         site.restart()
         eventually(lambda: len(unmounted(site.agent.master)) == len(names), 90, "doctor warns")
 

@@ -22,7 +22,7 @@ enum Tenant {
     Task,
 }
 
-fn staged_path(volume: &Resource) -> String {
+pub(super) fn staged_path(volume: &Resource) -> String {
     format!(".persistent-volume-{}", persistence_id(volume))
 }
 

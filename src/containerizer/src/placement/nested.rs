@@ -13,6 +13,7 @@ use proto::mesos::volume::source::{self, sandbox_path};
 use proto::mesos::{Resource, Volume};
 use resources::unmounted::is_mountable;
 
+use super::executor::staged_path;
 use super::obstacle::{Obstacle, Problem, settle};
 use super::site::{Site, Target};
 use super::{Placement, asked_path, persistent, placement_in, writable_note};
@@ -49,16 +50,46 @@ fn take_request(volumes: &mut Vec<Volume>, resource: &Resource) -> Option<Volume
     volumes.extract_if(.., is_request).last()
 }
 
+/// The path of a PARENT volume in the form of a placement's.
+fn source_path(volume: &Volume) -> Option<&Path> {
+    let path = Path::new(parent_path(volume)?);
+    Some(path.strip_prefix(".").unwrap_or(path))
+}
+
+fn asked_at(held: &Placement, path: String) -> Option<Resource> {
+    let mut resource = held.resource.clone();
+    resource.disk.as_mut()?.volume.as_mut()?.container_path = path;
+    Some(resource)
+}
+
 /// The parent's persistent volume that a PARENT volume leads into, named with the latter's path.
 fn reached_by(parent: &[Placement], volume: &Volume) -> Option<Resource> {
-    let path = Path::new(parent_path(volume)?);
-    let path = path.strip_prefix(".").unwrap_or(path);
+    let path = source_path(volume)?;
     let contains = |one: &&Placement| one.place.as_ref().is_ok_and(|at| path.starts_with(at));
+    asked_at(parent.iter().find(contains)?, volume.container_path.clone())
+}
 
-    let mut resource = parent.iter().find(contains)?.resource.clone();
-    let asked = resource.disk.as_mut()?.volume.as_mut()?;
-    asked.container_path.clone_from(&volume.container_path);
-    Some(resource)
+/// The persistent volumes that a container lacks if `volume`, one of its `volumes`, is not linked.
+/// A PARENT volume such as `.` leads into none, but can have some below it.
+fn lost_with(parent: &[Placement], volumes: &[Volume], volume: &Volume) -> Vec<Resource> {
+    if let Some(resource) = reached_by(parent, volume) {
+        return vec![resource];
+    }
+
+    let reached = Vec::from_iter(volumes.iter().filter_map(|one| reached_by(parent, one)));
+    let others = parent.iter();
+    let others = others.filter(|held| !reached.iter().any(|one| held.is_of(one)));
+
+    let below = others.filter_map(|held| {
+        // No task expects a volume under its hidden name.
+        let place = held.place.as_ref().ok();
+        let place = place.filter(|place| **place != staged_path(&held.resource))?;
+
+        let rest = Path::new(place).strip_prefix(source_path(volume)?).ok()?;
+        let path = Path::new(&volume.container_path).join(rest);
+        asked_at(held, path.to_string_lossy().into_owned())
+    });
+    below.collect()
 }
 
 /// Redirects the requests for the container's own persistent volumes, and drops those that cannot
@@ -168,14 +199,16 @@ pub fn link(
             continue;
         };
 
-        match reached_by(parent, volume) {
-            Some(resource) => outcome
-                .placements
-                .push(Placement::new(resource, Err(obstacle))),
-            None => outcome.notes.push(format!(
+        let lost = lost_with(parent, &outcome.volumes, volume);
+        if lost.is_empty() {
+            outcome.notes.push(format!(
                 "The volume at '{}' is not mounted: {obstacle}",
                 volume.container_path.escape_debug()
-            )),
+            ));
+        }
+        for resource in lost {
+            let placement = Placement::new(resource, Err(obstacle.clone()));
+            outcome.placements.push(placement);
         }
     }
     Ok(())
@@ -246,7 +279,7 @@ pub fn after_restart(site: &Site<'_>, parent: &[Placement]) -> Vec<Placement> {
             .join(volume.container_path.trim_end_matches('/'));
         !site.mounts && link.read_link().is_err()
     });
-    let unlinked = unlinked.filter_map(|volume| reached_by(parent, volume));
+    let unlinked = unlinked.flat_map(|volume| lost_with(parent, volumes, volume));
 
     let missing = dropped.cloned().chain(unlinked);
     Vec::from_iter(missing.map(|resource| Placement::new(resource, Err(Obstacle::StartedWithout))))
