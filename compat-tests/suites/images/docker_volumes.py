@@ -65,6 +65,13 @@ def test_a_volume_that_the_image_declares_below_a_persistent_one_hides_no_file()
         assert warning in stderr(site, name) and stderr(site, name).count("not mounted") == 1
         (line,) = eventually(lambda: unmounted(site.agent.master), 60, "doctor warns")
         assert warning in line
+
+        # Doctor reuses an agent's reply for a second.
+        site.agent.kill()
+        eventually(lambda: not unmounted(site.agent.master), 60, "doctor misses the agent")
+        site.restart()
+        (line,) = eventually(lambda: unmounted(site.agent.master), 60, "doctor still warns")
+        assert warning in line
         site.kill(name)
 
         (directory_of(site, "a") / "data/row").touch()

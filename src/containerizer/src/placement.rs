@@ -105,6 +105,13 @@ impl Placements {
         *all = Some(placements);
     }
 
+    /// Adds what was found after the container's first update.
+    pub fn add(&self, further: Vec<Placement>) {
+        if let Some(all) = self.lock().as_mut() {
+            all.extend(further);
+        }
+    }
+
     /// What became of a task's volume. `None` if the container no longer has that task.
     pub fn of_task(&self, volume: &Resource, in_group: bool) -> Option<Placement> {
         let all = self.lock();

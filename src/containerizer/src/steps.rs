@@ -209,11 +209,17 @@ impl Steps {
         recovered: Vec<Arc<Container>>,
         mut new: OwnedUpdate,
     ) -> Result<(), Error> {
+        let is_recovered = container.volumes.get().is_none();
         volumes::update(&self.config, container, &mut new).await?;
         volumes::recover_nested(&self.config, container, recovered);
 
         match self.in_docker(container) {
-            Some(target) => update::in_docker(&self.config, target, container.pid(), new).await,
+            Some(target) => {
+                if is_recovered {
+                    docker::image_volumes::recover(&self.config, &target, &container.volumes);
+                }
+                update::in_docker(&self.config, target, container.pid(), new).await
+            }
             None => update::isolators(&self.isolators, &container.id, new).await,
         }
     }

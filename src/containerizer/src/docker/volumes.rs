@@ -3,7 +3,7 @@
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
-use std::path::{Component, Path};
+use std::path::Path;
 
 use linux::mounts::{self, Mount};
 use proto::mesos::slave::ContainerConfig;
@@ -112,14 +112,12 @@ pub fn mount(
 
     let notes = check_sight(agent, target, &site, &mut placements)?;
 
-    let (mut parameters, mut covered) = (Vec::new(), Vec::new());
-    for (one, path) in placement::executor::staged_for_image(&site, &placements) {
-        parameters.extend(parameter(agent, &one.resource, &path));
-        let declared = image_volumes.iter();
-        covered.extend(declared.filter_map(|below| covered_part(&one.resource, &path, below)));
-    }
+    let staged = placement::executor::staged_for_image(&site, &placements).into_iter();
+    let parameters = staged.filter_map(|(one, path)| parameter(agent, &one.resource, &path));
+    let parameters = parameters.collect();
     target.facts.volume_parameters.get_or_init(|| parameters);
 
+    let covered = super::image_volumes::covered(agent, &placements, image_volumes);
     placements.extend(covered);
     Ok(Placed {
         notes,
@@ -172,21 +170,6 @@ fn check_sight(
             Ok(Vec::new())
         }
     }
-}
-
-/// Docker mounts an anonymous volume at a path that the image has `declared`, unless another volume
-/// has exactly that path. Below the `path` of `volume`, that keeps data out of the volume.
-fn covered_part(volume: &Resource, path: &str, declared: &str) -> Option<Placement> {
-    let part = Path::new(declared).strip_prefix(path).ok()?;
-    let mut names = part.components();
-    if part == Path::new("") || !names.all(|name| matches!(name, Component::Normal(_))) {
-        return None;
-    }
-
-    let obstacle = Obstacle::ImageVolume(part.to_owned());
-    let mut resource = volume.clone();
-    resource.disk.as_mut()?.volume.as_mut()?.container_path = declared.to_owned();
-    Some(Placement::new(resource, Err(obstacle)))
 }
 
 fn mount_one(
