@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from harness import privileges
+from harness.batch import Batch
 from harness.cluster import OracleAgent, OurAgent
 from harness.long import long
 from harness.persistent_volumes import volume
@@ -203,6 +204,14 @@ def start_waiting_task(site, tmp_path):
     return tmp_path / "go"
 
 
+def fail(disk):
+    kind, device = run("findmnt", "-no", "FSTYPE,SOURCE", disk).split()
+    if kind == "xfs":
+        run("xfs_io", "-x", "-c", "shutdown", disk)
+    else:
+        Path("/sys/fs/ext4", Path(device).name, "trigger_fs_error").write_text("test")
+
+
 @long
 @needs_mounts
 @needs_loops
@@ -211,16 +220,30 @@ def test_a_failed_file_system_is_reported_with_its_error(start, disk, tmp_path):
     site = start(work_dir=disk)
     end = start_waiting_task(site, tmp_path)
 
-    kind, device = run("findmnt", "-no", "FSTYPE,SOURCE", disk).split()
-    if kind == "xfs":
-        run("xfs_io", "-x", "-c", "shutdown", disk)
-    else:
-        Path("/sys/fs/ext4", Path(device).name, "trigger_fs_error").write_text("test")
+    fail(disk)
     end.touch()
 
     eventually(lambda: "has failed for" in site.findings()["disk_read_only"], 90, interval=1)
     assert f"Failed to write '{disk}/meta" in site.findings()["disk_read_only"]
     assert site.durations()["disk_read_only", "error"] >= 30
+
+
+@long
+@needs_mounts
+@needs_loops
+@pytest.mark.parametrize("disk", ["ext4", "xfs"], indirect=True)
+def test_a_failed_file_system_is_reported_if_only_launches_write(start, disk):
+    site = start(work_dir=disk)
+    batch = Batch(site.master.address, "no-checkpoints", checkpoint=False)
+    names = (f"job-{number}" for number in itertools.count())
+    fail(disk)
+
+    def evidence():
+        batch.launch([next(names)], "true")
+        return site.findings()["disk_read_only"].partition("has failed for")[2]
+
+    with contextlib.closing(batch.scheduler), takes(at_least=30):
+        assert f"Failed to write '{disk}/slaves" in eventually(evidence, 90, interval=2)
 
 
 @long

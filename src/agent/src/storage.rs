@@ -22,6 +22,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
+use std::time::Instant;
 
 use agent_core::effect::{RunPath, Write};
 use agent_core::ids::Ticket;
@@ -34,7 +35,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
 use crate::strays;
-use error::{at, without_errno};
+use error::{at, is_of_failed_disk, without_errno};
 pub use health::{Health, Observer};
 use lane::{Order, WorkDirectory, serve};
 pub use owner::Owner;
@@ -286,6 +287,15 @@ impl Writer {
     fn sandbox(&self, run: &RunPath, user: Option<&str>) -> Result<(), WriteError> {
         let sandbox = paths::run(&self.work_dir, run);
         let recorded = strays::record::create(sandbox.as_ref());
+        match &recorded {
+            Ok(()) => self.observer.launch_written(),
+            Err(error) if is_of_failed_disk(error) => {
+                let error = at(sandbox.as_ref(), error);
+                self.observer.launch_failed(&error, Instant::now());
+            }
+            Err(_) => {}
+        }
+
         // If both fail, frameworks know this error.
         make_run_directory(&sandbox, user)?;
         recorded.map_err(|error| at(sandbox.as_ref(), &error))?;

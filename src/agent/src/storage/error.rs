@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use agent_core::write_queue::{WriteError, WriteErrorKind};
+use nix::errno::Errno;
 
 /// With fewer free bytes than this, a file system counts as full.
 const ALMOST_FULL: u64 = 64 << 10;
@@ -24,6 +25,12 @@ pub(super) fn at(path: &Path, error: &io::Error) -> WriteError {
     failed(&format!("write '{}'", path.display()), error)
 }
 
+/// Whether the file system is at fault, and not a name, a permission or a lack of space.
+pub(super) fn is_of_failed_disk(error: &io::Error) -> bool {
+    let errno = error.raw_os_error().map(Errno::from_raw);
+    matches!(errno, Some(Errno::EIO | Errno::EROFS | Errno::EUCLEAN))
+}
+
 /// For a library that reports no errno: the free space at `path` decides the kind.
 pub(super) fn without_errno(path: &Path, message: String) -> WriteError {
     let kind = match path.ancestors().find_map(containerizer::detect::disk) {
@@ -35,8 +42,6 @@ pub(super) fn without_errno(path: &Path, message: String) -> WriteError {
 
 #[cfg(test)]
 mod tests {
-    use nix::errno::Errno;
-
     use super::*;
 
     #[test]

@@ -13,6 +13,8 @@ use daemon::vitals::{Fault, Faults};
 
 /// A disk that stalls or is full for less than this is not reported.
 const LASTING: Duration = Duration::from_secs(30);
+/// Nothing repeats the write of a launch, so its failure is evidence only for this long.
+const LAUNCH_MEMORY: Duration = Duration::from_secs(300);
 const MOST_UNDELETED: usize = 100;
 
 /// What a lane is doing.
@@ -54,6 +56,8 @@ struct Facts {
     /// The access in progress, and its start.
     access: Option<(Access, Instant)>,
     work_dir: Option<Failure>,
+    /// Of the launches since the last one that could write, with the time of the latest.
+    launches: Option<(Failure, Instant)>,
     data_disk: Option<Failure>,
     undeleted: BTreeMap<PathBuf, Failure>,
 }
@@ -75,8 +79,15 @@ impl Facts {
             return Some(fault);
         }
 
-        let failure = self.work_dir.as_ref()?;
-        (now - failure.since >= LASTING).then(|| failure.fault(now))
+        let held = self.work_dir.as_ref();
+        let held = held.filter(|failure| now - failure.since >= LASTING);
+        Some(held.or_else(|| self.failing_launches(now))?.fault(now))
+    }
+
+    /// An agent may hold no write, because it is idle or its frameworks do not checkpoint.
+    fn failing_launches(&self, now: Instant) -> Option<&Failure> {
+        let (failure, latest) = self.launches.as_ref()?;
+        (*latest - failure.since >= LASTING && now - *latest < LAUNCH_MEMORY).then_some(failure)
     }
 
     fn data_disk_fault(&self, now: Instant) -> Option<Fault> {
@@ -123,6 +134,21 @@ impl Observer {
     /// No write is held any more.
     pub(super) fn all_written(&self) {
         self.facts().work_dir = None;
+    }
+
+    /// The disk has refused the first write of a launch.
+    pub(super) fn launch_failed(&self, error: &WriteError, now: Instant) {
+        let mut facts = self.facts();
+        let earlier = facts.launches.take();
+        let failure = Failure {
+            since: earlier.map_or(now, |(earlier, _)| earlier.since),
+            message: error.message.clone(),
+        };
+        facts.launches = Some((failure, now));
+    }
+
+    pub(super) fn launch_written(&self) {
+        self.facts().launches = None;
     }
 
     pub(super) fn data_disk_failed(&self, error: &WriteError) {
@@ -225,6 +251,28 @@ mod tests {
 
         health.checkpoints.all_written();
         assert_eq!(after(&health, 30).work_dir, None);
+    }
+
+    #[test]
+    fn launches_count_if_they_keep_failing() {
+        let health = Health::default();
+        let start = Instant::now();
+        let fail_after = |seconds| {
+            let now = start + Duration::from_secs(seconds);
+            health.checkpoints.launch_failed(&error("broken"), now);
+        };
+
+        fail_after(0);
+        fail_after(5);
+        assert_eq!(after(&health, 60).work_dir, None);
+
+        fail_after(60);
+        assert_eq!(after(&health, 60).work_dir.unwrap().detail, "broken");
+        assert_eq!(after(&health, 360).work_dir, None);
+
+        health.checkpoints.launch_written();
+        fail_after(70);
+        assert_eq!(after(&health, 70).work_dir, None);
     }
 
     #[test]
