@@ -1,6 +1,7 @@
 """The built-in executors signal their tasks and send statuses while their sandboxes take no writes."""
 
 import contextlib
+import pathlib
 import re
 
 import pytest
@@ -10,7 +11,7 @@ from harness.batch import Batch
 from harness.docker_tasks import docker_daemon  # noqa: F401
 from harness.guarded import mapped
 from harness.tasks import command_task
-from harness.waiting import eventually
+from harness.waiting import eventually, never
 
 pytestmark = pytest.mark.ours_only("the executors of 1.11.0 wait for their log")
 NEEDS_MOUNTS = privileges.needs(privileges.MOUNTS)
@@ -98,6 +99,60 @@ def test_the_end_of_a_task_is_reported(site, kind):
         site.batch.finish(["t"])
 
     site.until(lambda: "exited with status 0" in site.stderr("t"), "the last line is written")
+
+
+def is_blocked(pid_file):
+    with contextlib.suppress(OSError):
+        return ") D " in pathlib.Path(f"/proc/{pid_file.read_text().strip()}/stat").read_text()
+    return False
+
+
+@NEEDS_MOUNTS
+@pytest.mark.parametrize("kind", ["command", "group"])
+def test_no_end_is_reported_while_a_child_waits_for_the_disk(site, kind):
+    child = f"echo $$ >{site.signs}/pid; while echo row; do sleep 0.1; done"
+    policy = {"grace_period": {"nanoseconds": 10**9}}
+    site.launch(kind, "t", f"sh -c '{child}'; true", kill_policy=policy)
+    site.until((site.signs / "pid").exists, "the child has started")
+
+    with small_disks.frozen(site.disk):
+        site.until(lambda: is_blocked(site.signs / "pid"), "the child waits for the disk")
+        site.kill("t")
+        site.batch.wait(["t"], ["TASK_KILLING"])
+        never(lambda: site.batch.pump() or "TASK_KILLED" in site.batch.states("t"), 4, "the end")
+
+    site.batch.wait(["t"], ["TASK_KILLED"])
+
+
+@NEEDS_MOUNTS
+@pytest.mark.parametrize("kind", ["command"])
+def test_a_check_that_waits_for_the_disk_holds_up_no_end(site, kind):
+    check = {"type": "COMMAND", "command": {"value": f"echo $$ >{site.signs}/pid; echo ok"}}
+    check.update(delay_seconds=0, interval_seconds=0.2)
+    command = f"until test -e {site.signs}/go; do sleep 0.1; done"
+    site.launch(kind, "t", command, health_check=check)
+
+    with small_disks.frozen(site.disk):
+        site.until(lambda: is_blocked(site.signs / "pid"), "the check waits for the disk")
+        (site.signs / "go").touch()
+        site.batch.finish(["t"])
+
+
+@NEEDS_MOUNTS
+@pytest.mark.parametrize("kind", ["command", "group", pytest.param("docker", marks=NEEDS_DOCKER)])
+def test_a_health_check_that_cannot_print_ends_no_task(site, kind):
+    command = f"echo ok; test ! -e {site.signs}/slow || sleep 600"
+    check = {"type": "COMMAND", "command": {"value": command}, "consecutive_failures": 2}
+    check.update(delay_seconds=0, interval_seconds=0.2, timeout_seconds=2)
+    site.launch(kind, "t", "sleep 600", health_check=check)
+    site.until(lambda: site.batch.statuses["t"][-1].get("healthy"), "the task is healthy")
+
+    with small_disks.frozen(site.disk):
+        never(lambda: site.batch.pump() or "TASK_KILLING" in site.batch.states("t"), 8, "a kill")
+
+    # On a disk that works, a timeout counts again.
+    (site.signs / "slow").touch()
+    site.batch.wait(["t"], ["TASK_KILLED"])
 
 
 def test_lines_keep_their_order_with_the_output_of_the_task(start_cluster):

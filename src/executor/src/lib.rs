@@ -28,6 +28,7 @@ mod docker_ping;
 pub mod driver;
 pub mod environment;
 mod helper;
+mod hung_sandbox;
 mod logger;
 mod processes;
 mod program;

@@ -1,16 +1,19 @@
 //! One check again and again: wait, probe, report.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use launch::info;
+use launch::{info, warning};
 use proto::mesos::{CheckStatusInfo, ContainerId};
 
 use super::http::{self, Request};
 use super::probe::{Ending, Probe};
 use super::spec::{Spec, Target};
 use super::Place;
-use crate::docker_ping;
+use crate::{docker_ping, hung_sandbox};
 use crate::net::{Interest, Ready};
+
+/// A command whose sandbox hangs gets its timeout again, but at least this long.
+const SHORTEST_EXTENSION: Duration = Duration::from_secs(1);
 
 /// A result, or why there is none.
 pub type Outcome = Result<CheckStatusInfo, String>;
@@ -137,6 +140,16 @@ impl Checker {
                 }
                 *deadline = None;
                 let timeout = self.spec.timeout.unwrap_or(stout::Duration::MAX);
+
+                // A command that prints cannot finish while the sandbox hangs. Nor could it be killed, so it goes on.
+                if matches!(self.spec.target, Target::Command(_)) && !probe.is_starting() {
+                    warning!("{} for task '{}' has not finished in {timeout}", self.spec.name, self.task_id);
+                    if hung_sandbox::log_is_behind() {
+                        *deadline = Some(now + timeout.to_std().max(SHORTEST_EXTENSION));
+                        return None;
+                    }
+                }
+
                 let why = format!("{} timed out after {timeout}", probe.what());
                 let ending = probe.expire(now, why)?;
                 self.done(now, ending)
@@ -200,8 +213,6 @@ fn shown(status: &CheckStatusInfo) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     // upstream: HealthCheckTest.CheckCommandTimeout

@@ -7,7 +7,7 @@ use std::time::Instant;
 use launch::container::refusal;
 use launch::{error, info, log, orphans, process_tree};
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getsid};
 use proto::mesos::TaskInfo;
 
 use super::core::{CommandExecutor, Config, Effect, Input};
@@ -16,7 +16,7 @@ use super::plan::{self, TaskSettings};
 use super::{home, spawn};
 use crate::checks::{Checks, Place, Report};
 use crate::helper::{self, ImageTask};
-use crate::net;
+use crate::{hung_sandbox, net};
 use crate::program::{self, ChildSignals};
 use crate::{Environment, Failed, Notice, Transport, v0, v1};
 
@@ -106,6 +106,9 @@ impl Shell<'_> {
             }
             if self.executor.next_timeout().is_some_and(|at| at <= now) {
                 self.decide(now, Input::Timeout);
+                if self.executor.has_killed_orphans() && !orphans_may_be_blocked() {
+                    self.report_end(now);
+                }
             }
         }
     }
@@ -140,9 +143,13 @@ impl Shell<'_> {
         }
         orphans::signal(&std::mem::take(&mut self.daemons), Signal::SIGTERM);
         if orphans::are_gone() {
-            for effect in self.executor.last_process_exited(program::now(now)) {
-                self.act(now, effect);
-            }
+            self.report_end(now);
+        }
+    }
+
+    fn report_end(&mut self, now: Instant) {
+        for effect in self.executor.last_process_exited(program::now(now)) {
+            self.act(now, effect);
         }
     }
 
@@ -212,6 +219,12 @@ impl Shell<'_> {
         }
         Ok(pid)
     }
+}
+
+/// Whether processes of the task may outlive SIGKILL because the sandbox hangs. Those of checks are in this session.
+fn orphans_may_be_blocked() -> bool {
+    let is_of_task = |pid| getsid(Some(Pid::from_raw(pid))) != getsid(None);
+    hung_sandbox::log_is_behind() && orphans::list().into_iter().any(is_of_task)
 }
 
 /// Returns the processes that got the signal.

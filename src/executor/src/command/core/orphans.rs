@@ -2,11 +2,14 @@
 //!
 //! These events are methods because [`super::Input`] is a released, exhaustive enum.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use launch::orphans::EXIT_GRACE_PERIOD;
 
 use super::{CommandExecutor, Effect, Now, Phase};
+
+/// How often SIGKILL is repeated while the status waits for processes that a disk blocks.
+const KILL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A command whose terminal status has not been sent yet.
 #[derive(Debug)]
@@ -14,6 +17,8 @@ pub(super) struct Exited {
     at: Instant,
     wait_status: i32,
     detail: Option<String>,
+    /// When the remaining processes last got SIGKILL.
+    killed_at: Option<Instant>,
 }
 
 impl CommandExecutor {
@@ -24,6 +29,7 @@ impl CommandExecutor {
             at: now.instant,
             wait_status,
             detail,
+            killed_at: None,
         });
     }
 
@@ -32,7 +38,12 @@ impl CommandExecutor {
         self.exited.is_some()
     }
 
-    /// No process of the task remains.
+    /// Whether the remaining processes have got SIGKILL.
+    pub(crate) fn has_killed_orphans(&self) -> bool {
+        self.exited.as_ref().is_some_and(|exited| exited.killed_at.is_some())
+    }
+
+    /// No process of the task remains, or SIGKILL is about to end the last ones.
     pub(crate) fn last_process_exited(&mut self, now: Now) -> Vec<Effect> {
         self.report_exit(now);
         std::mem::take(&mut self.effects)
@@ -40,6 +51,10 @@ impl CommandExecutor {
 
     pub(super) fn orphans_deadline(&self) -> Option<Instant> {
         let exited = self.exited.as_ref()?;
+        if let Some(killed_at) = exited.killed_at {
+            return Some(killed_at + KILL_INTERVAL);
+        }
+
         Some(match &self.kill {
             Some((kill, _)) => kill.escalation().unwrap_or(exited.at),
             None => exited.at + EXIT_GRACE_PERIOD,
@@ -54,7 +69,13 @@ impl CommandExecutor {
             "Sending SIGKILL to the processes that outlived the command (pid: {pid})"
         ));
         self.effects.push(Effect::Kill(pid));
-        self.report_exit(now);
+
+        if let Some((kill, _)) = &mut self.kill {
+            kill.escalate();
+        }
+        if let Some(exited) = &mut self.exited {
+            exited.killed_at = Some(now.instant);
+        }
     }
 
     fn report_exit(&mut self, now: Now) {
