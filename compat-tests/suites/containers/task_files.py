@@ -182,11 +182,12 @@ def test_a_volume_for_a_running_executor_is_not_mounted_where_a_link_leads(site)
     (site.sandbox(first) / "data").symlink_to(site.private)
     os.lchown(site.sandbox(first) / "data", NOBODY, NOBODY)
     volume, path = site.volume()
-    second = site.launch_group(site.task(": >data/file; sleep 1000", disks=(volume,)), executor_id={"value": first})
+    eventually(path.exists, 30, "the volume is created")
+    (path / "row").touch()
 
     # The task has a sandbox of its own, so it gets the volume all the same.
-    eventually((path / "file").exists, 30, f"{second} has written to its volume")
-    assert str(site.private) not in mounts(site) and not (site.private / "file").exists()
+    status = site.end(site.launch_group(site.task("test -e data/row", disks=(volume,)), executor_id={"value": first}))
+    assert status["state"] == "TASK_FINISHED" and str(site.private) not in mounts(site)
 
 
 def test_a_shared_volume_keeps_its_owner_while_it_is_used(site):
