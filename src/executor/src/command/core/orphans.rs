@@ -40,7 +40,9 @@ impl CommandExecutor {
 
     /// Whether the remaining processes have got SIGKILL.
     pub(crate) fn has_killed_orphans(&self) -> bool {
-        self.exited.as_ref().is_some_and(|exited| exited.killed_at.is_some())
+        self.exited
+            .as_ref()
+            .is_some_and(|exited| exited.killed_at.is_some())
     }
 
     /// No process of the task remains, or SIGKILL is about to end the last ones.
