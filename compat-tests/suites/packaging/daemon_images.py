@@ -28,7 +28,6 @@ pytestmark = [
     pytest.mark.skipif(bool(REASON), reason=str(REASON)),
     long,
 ]
-RELEASE = (REPOSITORY / "RELEASE").read_text().strip()
 #: The agent inside the library of 1.11.0 appends the last three names.
 WORK_DIR = "/var/lib/mesos/agents/0/work"
 HELD_MB = 100
@@ -36,6 +35,10 @@ SERVICE = f"""
 dd if=/dev/zero bs={HELD_MB}M count=1 2>/dev/null | (head -c 1 >/dev/null; sleep 9999) &
 n=0; while n=$((n + 1)); do echo $n >>$MESOS_SANDBOX/data/rows; echo line $n; sleep 0.2; done
 """
+
+
+def our_release():
+    return (REPOSITORY / "RELEASE").read_text().strip()
 
 
 @pytest.fixture(scope="module")
@@ -58,7 +61,7 @@ def test_three_images_share_a_layer_and_have_two_tags_each(archive):
         index = json.load(files.extractfile("index.json"))["manifests"]
 
     names = ["mesos", "mesos-master", "mesos-slave"]
-    tags = [[f"{name}:1.11.0", f"{name}:{RELEASE}"] for name in names]
+    tags = [[f"{name}:1.11.0", f"{name}:{our_release()}"] for name in names]
     assert [one["RepoTags"] for one in entries] == tags
     assert len({tuple(one["Layers"]) for one in entries}) == 1
     assert [(one.get("Entrypoint"), one.get("Cmd")) for one in configs] == [
@@ -76,7 +79,7 @@ def test_the_guide_works_as_written_and_the_masters_image_needs_no_argument(arch
         compose.follow_guide(machine)
         machine.run(step(compose.GUIDE, "remove").script)
 
-        machine.run(f"docker run -d --net=host -e MESOS_IP={machine.address} mesos-master:{RELEASE}")
+        machine.run(f"docker run -d --net=host -e MESOS_IP={machine.address} mesos-master:{our_release()}")
         state = eventually(lambda: leader_state(machine), 120, "a master leads", 1)
         assert (state["flags"]["registry"], state["flags"]["agent_proxy"]) == ("in_memory", "false")
 
@@ -125,10 +128,10 @@ class Site:
         machine.write({"/srv/site.yaml": json.dumps({"services": {"agent": {"environment": settings}}})})
         machine.run(step(compose.GUIDE, "start").script.replace("docker compose up -d", ""))
 
-    def up(self, release=RELEASE, **services):
+    def up(self, release=None, **services):
         self.machine.write({"/srv/more.yaml": json.dumps({"services": services})})
         files = "-f compose.yaml -f site.yaml -f more.yaml"
-        variables = f"RELEASE={release} ADDRESS={self.machine.address}"
+        variables = f"RELEASE={release or our_release()} ADDRESS={self.machine.address}"
         self.machine.run(f"{variables} docker compose {files} up -d")
         eventually(self.is_registered, 300, "the agent is registered", 1)
 
@@ -202,8 +205,8 @@ def test_a_service_keeps_its_process_and_rows_through_a_switch_an_upgrade_and_a_
         assert http.post_json(site.master, "/api/v1", call).status == 200
 
         for name in ("mesos", "mesos-master", "mesos-slave"):
-            machine.run(f"docker commit $(docker create {name}:{RELEASE}) {name}:next")
-        for release in (RELEASE, "next"):
+            machine.run(f"docker commit $(docker create {name}:{our_release()}) {name}:next")
+        for release in (our_release(), "next"):
             site.up(release)
             assert_service_runs(site, processes)
             assert_is_observed(site)
