@@ -2,6 +2,7 @@
 and doctor say why."""
 
 import functools
+import pathlib
 import tarfile
 
 import pytest
@@ -160,6 +161,30 @@ def test_an_absolute_path_is_mounted_over_the_files_of_an_image(tmp_path):
         site.batch.scheduler.call("TEARDOWN")
         site.until_idle()
         assert rows(site) == ["alone", "grouped"]
+
+
+def bytes_read(pid):
+    return int(pathlib.Path(f"/proc/{pid}/io").read_text().split()[1])
+
+
+@long
+def test_the_mount_table_is_not_read_again_for_each_volume():
+    names = [f"v{number}" for number in range(200)]
+    disks = [volume(name, name) | {"scalar": {"value": 0.1}} for name in names]
+
+    with agent_with_volumes() as site:
+        site.batch.accept(lambda _: [{"type": "CREATE", "create": {"volumes": disks}}])
+        eventually(directory_of(site, names[-1]).exists, 60, "the volumes are created")
+        before = bytes_read(site.agent.process.pid)
+        task = site.launch(SLEEP, resources=tuple(disks))
+        site.reaches(task, "TASK_RUNNING")
+        at_launch = bytes_read(site.agent.process.pid) - before
+        table = len(pathlib.Path(f"/proc/{site.agent.process.pid}/mountinfo").read_bytes())
+
+        site.restart()
+        site.kill(task)
+        readings = [at_launch // table, bytes_read(site.agent.process.pid) // table]
+        assert max(readings) < len(names) / 3
 
 
 @pytest.mark.needs("mesos-preflight")
