@@ -5,10 +5,6 @@ use std::fmt;
 
 use proto::mesos::resource::DiskInfo;
 
-/// What completes a warning about such a volume.
-pub const REMEDY: &str = "Save the data from the sandbox before the task ends, and use a \
-    container_path without '/'. A SANDBOX_PATH volume can show that directory at another path.";
-
 /// Whether this `container_path` is a plain name, which every release mounts.
 pub fn is_mountable(path: &str) -> bool {
     !path.contains('/') && !matches!(path, "" | "." | "..")
