@@ -55,7 +55,7 @@ impl Agent {
         if !(was_registered && self.report_unanswered) {
             self.report_answered(None);
         }
-        self.send_update_slave();
+        self.send_update_slave_once_stored();
     }
 
     fn become_registered(&mut self, master: &Pid, id: SlaveId) {
@@ -84,13 +84,20 @@ impl Agent {
         }
     }
 
+    fn send_update_slave_once_stored(&mut self) {
+        // Otherwise it follows when the agent's id is stored.
+        if !self.storing_agent_info {
+            self.send_update_slave();
+        }
+    }
+
     /// Tells the master what the agent offers beyond its registration; agents with resource providers always do.
+    ///
+    /// It also confirms a reregistration, which must not wait for a disk: until then, the master takes each dropped
+    /// launch for an earlier task, and asks about it again.
     pub(super) fn send_update_slave(&mut self) {
         let provider = capability::Type::ResourceProvider as i32;
         let speaks = self.capabilities.iter().any(|c| c.r#type == Some(provider));
-        if self.storing_agent_info {
-            return; // it follows when the agent's id is stored
-        }
         let oversubscribed_resources = self.oversubscribed.as_deref().unwrap_or_default().to_vec();
         if !speaks && self.oversubscribed.is_none() {
             self.report_operations();
