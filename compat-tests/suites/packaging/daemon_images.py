@@ -23,10 +23,10 @@ from harness.waiting import eventually
 REASON = dockerd.why_not() or (cgroups.V2 and "needs cgroups v1")
 REASON = REASON or (not shutil.which("debootstrap") and "not installed: debootstrap")
 pytestmark = [
+    long,
     pytest.mark.ours_only("the images are ours"),
     pytest.mark.needs(*PROGRAMS),
     pytest.mark.skipif(bool(REASON), reason=str(REASON)),
-    long,
 ]
 #: The agent inside the library of 1.11.0 appends the last three names.
 WORK_DIR = "/var/lib/mesos/agents/0/work"
