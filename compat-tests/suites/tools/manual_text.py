@@ -59,7 +59,7 @@ NAMES_EARLIER_RELEASES = {
 
 def links(page):
     """(target, anchor) of each relative link."""
-    found = re.findall(r"\]\((?!http)([^)#\s]*)#?([^)\s]*)\)", page.read_text())
+    found = re.findall(r'\]\((?!http)([^)#\s]*)#?([^)\s]*)(?:\s+"[^"]*")?\)', page.read_text())
     return [((page.parent / path).resolve() if path else page, anchor) for path, anchor in found]
 
 
