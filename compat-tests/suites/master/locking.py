@@ -87,17 +87,17 @@ def test_a_running_cluster_is_locked_without_losing_a_task(daemons, tmp_path, mo
     launch_group(batch, "new-pod")
     batch.start("new-web", "echo hello; sleep 600")
     said = follow(lock)
-    assert "NOT LOCKED" in said and "a restart ends task 'pod'" in said and "new-" not in said
+    assert "NOT SECURED" in said and "a restart ends task 'pod'" in said and "new-" not in said
     assert running() == {"web", "pod", "new-pod", "new-web"}
 
     # A v0 executor needs no token, but this one has no TLS.
     batch.scheduler.kill("pod")
     batch.wait(["pod"], ["TASK_KILLED"])
-    assert re.search("(?s)PROBLEM [^\n]*executor 'web'.*NOT LOCKED", follow(lock))
+    assert re.search("(?s)PROBLEM [^\n]*executor 'web'.*NOT SECURED", follow(lock))
 
     batch.scheduler.kill("web")
     batch.wait(["web"], ["TASK_KILLED"])
-    eventually(lambda: "NOT LOCKED" not in follow(lock), 60, interval=0.3)
+    eventually(lambda: "NOT SECURED" not in follow(lock), 60, interval=0.3)
     configure(agent)
     agent.start(wait=False)
     wait_healthy(mesos)

@@ -97,7 +97,7 @@ def master1():
             copy_secrets(master1, agent)
         for label, script in locking:
             for host in {"all": hosts, "agents": agents}.get(label, [master1]):
-                assert "NOT LOCKED" not in host.run(script)
+                assert "NOT SECURED" not in host.run(script)
 
         wait_for_agents(master1)
         yield master1
