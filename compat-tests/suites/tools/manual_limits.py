@@ -8,6 +8,7 @@ Other pages print a figure as a link whose title names its row, and must agree w
 import math
 import pathlib
 import re
+from collections import defaultdict
 from typing import NamedTuple
 
 import pytest
@@ -29,6 +30,7 @@ UNITS = {
     "h|hrs|hours?": 3_600_000,
     "days?": 86_400_000,
     "weeks?": 604_800_000,
+    "years?": 365 * 86_400_000,
     "KiB": 1 << 10,
     "MiB": 1 << 20,
     "GiB": 1 << 30,
@@ -56,13 +58,15 @@ def factor(unit):
 
 
 def figures(text):
-    found = re.findall(r"(\d+(?:\.\d+)?) ?([A-Za-z]*)", text.replace(",", ""))
+    """Both ends of a range, such as `10 to 60 s`, have its unit."""
+    text = re.sub(r"(\d) to ([\d.]+) (\w+)", r"\1 \3 to \2 \3", text.replace(",", ""))
+    found = re.findall(r"(\d+(?:\.\d+)?) ?([A-Za-z]*)", text)
     return [float(number) * factor(unit) for number, unit in found]
 
 
 def constant(path, name):
     """Evaluates forms such as `64 << 20` and `Duration::from_secs(20 * 60)`."""
-    form = rf"const {name}: \S+ = (?:\S+::from_(\w+)\()?([\d_ *]+)(?:<< (\d+))?\)?;"
+    form = rf"const {name}: \S+ = (?:\S+::from_(\w+)\()?([\d_ *]+)(?:\.0|<< (\d+))?\)?;"
     found = re.search(form, (REPOSITORY / "src" / path).read_text())
     assert found, f"{path} has no plain constant {name}: update {SOURCES}"
 
@@ -76,24 +80,43 @@ def test_each_limit_has_one_row():
     assert {name for name in names if names.count(name) > 1} == set()
 
 
-def test_values_are_those_of_the_constants():
+def figures_of_source(path, claim):
+    """The values of a list of constants, or the figure of `FIGURE: TEXT` if the file has that text."""
+    figure, _, text = claim.partition(": ")
+    if not text:
+        return [constant(path, name) for name in claim.split()]
+
+    source = (REPOSITORY / "src" / path).read_text()
+    assert text in source, f"{path} no longer has '{text}': check '{figure}', and update {SOURCES}"
+    return figures(figure)
+
+
+def figures_of_sources():
+    """The figures that the source has for each row's name."""
+    found = defaultdict(set)
+    for limit, lines in re.findall(r"^(\S.*)((?:\n    .+)+)", SOURCES.read_text(), re.M):
+        for path, claim in re.findall(r"(\S+) (.+)", lines):
+            found[limit].update(figures_of_source(path, claim))
+    return found
+
+
+def figures_of_flags():
+    """The default of the daemon's flag that sets a row, for each row's name."""
+    form = r"^\| (`--\w+`).*(?:\(default: |The default is )(\d[\w.]*)"
+    defaults = dict(re.findall(form, (REFERENCE / "flags.md").read_text(), re.M))
+    settable = [row for row in rows() if row.setting in defaults]
+    return {row.name: {figures(defaults[row.setting])[0]} for row in settable}
+
+
+@pytest.mark.parametrize("read_figures", [figures_of_sources, figures_of_flags])
+def test_values_are_those_of_the_code(read_figures):
     values = {row.name: row.value for row in rows()}
-    sources = re.findall(r"^(.+)\n    (\S+) (.+)", SOURCES.read_text(), re.M)
-    assert sources
+    expected = read_figures()
+    assert expected
 
-    for limit, path, names in sources:
-        for name in names.split():
-            assert constant(path, name) in figures(values[limit]), (limit, path, name)
-
-
-def test_values_are_the_defaults_of_the_daemons_flags():
-    row = r"^\| (`--\w+`).*(?:\(default: |The default is )(\d[\w.]*)"
-    defaults = dict(re.findall(row, (REFERENCE / "flags.md").read_text(), re.M))
-    listed = [(row.setting, row.value) for row in rows() if row.setting in defaults]
-    assert listed
-
-    for flag, value in listed:
-        assert figures(defaults[flag])[0] in figures(value), flag
+    wrong = {limit: found for limit, found in expected.items()
+             if not found <= set(figures(values[limit]))}
+    assert wrong == {}
 
 
 def without_markup(name):
@@ -107,7 +130,7 @@ def rows_named(table, anchor, title):
     return [names[title]] if title in names else [names[name] for name in names if title in name]
 
 
-def fault_of_link(table, text, anchor, title):
+def fault_of_link(table, in_code, text, anchor, title):
     if NAMES_OF_THE_TABLE.fullmatch(text):
         return None
     if not figures(text):
@@ -120,12 +143,14 @@ def fault_of_link(table, text, anchor, title):
         return f"has a title that names {len(named)} rows of #{anchor}"
     if not set(figures(text)) <= set(figures(named[0].value)):
         return f"disagrees with '{named[0].value}'"
+    if not set(figures(text)) <= in_code.get(named[0].name, set()):
+        return f"has no source in {SOURCES.name}"
     return None
 
 
-def faults_of_links(table, page):
+def faults_of_links(table, in_code, page):
     prose = " ".join(re.sub(r"(?ms)^ *```.*?^ *```", "", page).split())
-    faults = [(link[0], fault_of_link(table, *link)) for link in LINK.findall(prose)]
+    faults = [(link[0], fault_of_link(table, in_code, *link)) for link in LINK.findall(prose)]
     return [f"[{text}] {fault}" for text, fault in faults if fault]
 
 
@@ -138,17 +163,23 @@ def faults_of_links(table, page):
     ("[20 s](limits.md#agents)", "needs a title"),
     ('[20 min](limits.md#agents "Wait")', "disagrees with '20 s'"),
     ('[2 min](limits.md#agents "Wait")', "disagrees with '20 s'"),
+    ('[3 min](limits.md#agents "for a disk")', "has no source"),
     ('[20 s](limits.md#agents "ait")', "names 2 rows"),
     ('[20 s](limits.md#masters "Wait")', "names 0 rows"),
 ])
 def test_a_link_must_print_the_figure_of_its_row(link, fault):
-    table = [Row("agents", "Wait", "20 s", ""), Row("agents", "Wait for a `disk`", "2 min", "")]
-    found = faults_of_links(table, f"The agent waits {link}.")
+    table = [Row("agents", "Wait", "20 s", ""), Row("agents", "Wait for a `disk`", "2 to 3 min", "")]
+    in_code = {"Wait": {20_000}, "Wait for a `disk`": {120_000}}
+
+    found = faults_of_links(table, in_code, f"The agent waits {link}.")
     assert [fault in message for message in found] == ([True] if fault else [])
 
 
-def test_pages_print_the_figures_of_the_table():
-    table = rows()
+def test_pages_print_the_figures_of_the_code():
+    table, in_code = rows(), figures_of_sources()
+    for limit, default in figures_of_flags().items():
+        in_code[limit] |= default
+
     found = [f"{page.relative_to(REPOSITORY)}: {fault}"
-             for page in PAGES for fault in faults_of_links(table, page.read_text())]
+             for page in PAGES for fault in faults_of_links(table, in_code, page.read_text())]
     assert not found, "\n".join(found)
