@@ -26,8 +26,9 @@ def packages() -> list[str]:
 
 
 def is_active() -> bool:
+    """The cache, or an environment in it, may be a symbolic link."""
     prefix = pathlib.Path(sys.prefix).resolve()
-    return prefix.parent == CACHE.resolve() and prefix.name.startswith(DEFAULT.name)
+    return any(prefix == path.resolve() for path in CACHE.glob(f"{DEFAULT.name}*"))
 
 
 def install(directory: pathlib.Path) -> None:
