@@ -1,6 +1,7 @@
 """Divides the cases between scripts/test ("basic") and the rest of `scripts/test --all` ("extra").
 
 The division depends only on basic.txt, so it is the same for every user and machine.
+slow.txt names the extra suites that `scripts/test --ci` leaves out.
 """
 
 import dataclasses
@@ -8,6 +9,7 @@ import pathlib
 from collections.abc import Iterator
 
 PATH = pathlib.Path(__file__).resolve().parents[1] / "basic.txt"
+SLOW = PATH.with_name("slow.txt")
 #: The tier of the tests that basic.txt lists after each keyword.
 TIER_AFTER = {"except": "extra", "only": "basic"}
 
@@ -32,6 +34,11 @@ def read() -> dict[str, Entry]:
             case [suite]:
                 suites[suite] = Entry()
     return suites
+
+
+def slow_suites() -> list[str]:
+    lines = SLOW.read_text().splitlines()
+    return [suite for line in lines for suite in line.partition("#")[0].split()]
 
 
 def split_suites() -> list[str]:
@@ -63,3 +70,12 @@ def problems(tests: list[str]) -> Iterator[str]:
             # pytest deselects by prefix, so a test with a longer name would be in neither tier.
             if [test for test in tests if test.startswith(name)] != [name]:
                 yield f"{name} must be a test, and no prefix of another"
+
+
+def problems_of_slow(suites: list[str]) -> Iterator[str]:
+    """What is wrong with slow.txt, given the names of all suites."""
+    for suite in slow_suites():
+        if suite not in suites:
+            yield f"there is no suite {suite}"
+        if suite in read():
+            yield f"{suite} is also in basic.txt, so CI runs it"

@@ -4,6 +4,7 @@
   export MESOS_BIN_DIR=${MESOS_BIN_DIR:-$(realpath -m "$CARGO_TARGET_DIR/debug")}
 
 failed=()
+times=()
 passed=0
 started=$SECONDS
 
@@ -19,6 +20,7 @@ step() { # name, command...
     failed+=("$name")
     echo "=== $name: FAILED ($((SECONDS - from)) s)"
   fi
+  times+=("$(printf '%6d s  %s' $((SECONDS - from)) "$name")")
 }
 
 begin() { # name, command...: in the background, until `end name`
@@ -115,6 +117,10 @@ not_shown() {
 
 summary() {
   local name causes
+  echo
+  # A step that began in the background counts only for as long as the run waited for it.
+  echo "=== time of each step"
+  printf '%s\n' "${times[@]}"
   echo
   echo "=== what could not be shown on this machine"
   not_shown | grep . || echo "nothing in the steps that ran"
