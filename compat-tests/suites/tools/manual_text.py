@@ -42,7 +42,14 @@ USUAL_TERMS = {
     r"containers? of docker": "Docker containers",
 }
 #: The same, for words that programs still print because scripts match them.
-USUAL_TERMS_IN_PAGES = {"this build": "Mesos in Rust", "similar tasks?": "tasks of one service", "messages? in doubt": "unconfirmed messages"}
+USUAL_TERMS_IN_PAGES = {
+    "this build": "Mesos in Rust",
+    "similar tasks?": "tasks of one service",
+    "messages? in doubt": "unconfirmed messages",
+    r"lock(ed|ing|s)? (a |the )?(running )?clusters?": "secured cluster",
+    "release gate": "release tests",
+    "standby masters?": "followers",
+}
 #: The pages that may name our earlier releases, and why.
 NAMES_EARLIER_RELEASES = {
     "reference/earlier-releases.md": "has the steps for coming from them",
@@ -83,6 +90,12 @@ def test_links_lead_to_existing_files_and_headings():
     broken = [(page, target, anchor) for page in PAGES for target, anchor in links(page)
               if not target.exists() or (anchor and anchor not in anchors(target))]
     assert broken == []
+
+
+def test_bold_text_ends_in_its_paragraph():
+    prose = {page: re.sub(r"(?ms)^ *```.*?^ *```|`[^`]*`", "", page.read_text()) for page in PAGES}
+    assert [(page, paragraph) for page, text in prose.items()
+            for paragraph in text.split("\n\n") if paragraph.count("**") % 2] == []
 
 
 def test_the_contents_list_every_page_once():
