@@ -10,17 +10,22 @@
 //! | `readiness` | May these agents be drained now? |
 //! | `moves` | What comes next: a wait, the move of one replica, or the drain? |
 //! | `rule` | How do the replicas of a service with a declared count leave? |
+//! | `stranded` | May a replica that cannot move stay down until the undrain? |
 //! | `updates` | Which updates must end first? |
 //! | `mobility`, `room` | Can a replica run elsewhere, and does an agent have room for it? |
 //! | `preview` | What should the operator know beforehand? |
 //! | `replacement` | Has each replica that this run stopped been replaced? |
+//! | `evictions` | Has each declared replica that another drain stopped been replaced? |
+//! | `losses` | Which ended replicas have no successor? |
 //! | `history` | Has each undeclared replica that another drain stopped been replaced? |
 //!
 //! Each module lists its inferences. One that can cost more than time also needs a precaution under
-//! "Wrong guesses" in docs/guides/patch-machines.md.
+//! "Wrong guesses" in docs/reference/drain-rules.md.
 
+mod evictions;
 mod groups;
 mod history;
+mod losses;
 mod mobility;
 mod moves;
 mod obstacle;
@@ -30,6 +35,7 @@ mod replacement;
 mod room;
 mod rule;
 mod stability;
+mod stranded;
 mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,7 +50,9 @@ pub use self::obstacle::Obstacle;
 pub use self::preview::{Preview, frameworks_to_move, preview};
 use self::replacement::Expectation;
 pub use self::replacement::NO_REPLACEMENT;
+pub use self::room::Pin;
 use self::stability::Stability;
+pub use self::stranded::Stranded;
 use crate::index::Index;
 use crate::{Condition, Observation, Task};
 
@@ -76,6 +84,8 @@ pub struct Settings {
     /// The IDs of the frameworks whose tasks the principal may not kill.
     pub denied: BTreeSet<String>,
     pub max_grace_period: Option<Duration>,
+    /// The agents never return, because the drain marks them gone.
+    pub mark_gone: bool,
 }
 
 /// The cluster at one moment of a run.
@@ -101,11 +111,11 @@ pub struct Guard {
     drained: AgentIds,
     /// Kept for the whole run, so that a replacement that fails late still stops it.
     expectations: BTreeMap<GroupKey, Expectation>,
-    /// The replicas that this run has moved.
+    /// The replicas that this run has moved, and the other tasks of their task groups.
     killed: BTreeSet<TaskKey>,
     /// The selected agents that were not active at the first reading, as after an earlier run.
     resumed: Option<AgentIds>,
-    stranded: BTreeSet<String>,
+    stranded: BTreeMap<GroupKey, Stranded>,
     notes: Vec<String>,
     /// All notes so far.
     noted: BTreeSet<String>,
@@ -123,6 +133,13 @@ struct Scene<'a> {
 impl Scene<'_> {
     fn is_leaving(&self, task: &Task<'_>) -> bool {
         self.reading.draining.contains(&*task.agent_id) || self.killed.contains(&task_key(task))
+    }
+
+    /// The group's replicas on `agents` that nothing is stopping yet.
+    fn remaining_on<'g>(&self, group: &Group<'g>, agents: &AgentIds) -> Vec<&'g Task<'g>> {
+        let mut tasks = group.live_on(agents);
+        tasks.retain(|task| !self.is_leaving(task));
+        tasks
     }
 
     fn is_on_active_agent(&self, task: &Task<'_>) -> bool {
@@ -174,11 +191,6 @@ impl Guard {
         self.missing_in(&scene, state)
     }
 
-    /// The services that stay one replica short, because their labels exclude every other agent.
-    pub fn stranded_services(&self) -> &BTreeSet<String> {
-        &self.stranded
-    }
-
     /// Whether a task was healthy at the last reading, but not yet for long enough.
     pub fn has_replica_on_probation(&self) -> bool {
         self.stability
@@ -198,6 +210,8 @@ impl Guard {
     }
 
     fn missing_in(&mut self, scene: &Scene<'_>, state: &GetState) -> Vec<Obstacle> {
+        self.forget_replaced_stranded(scene);
+
         let mut obstacles = self.unmet_expectations(scene);
         if obstacles.is_empty() {
             obstacles = self.short_after_evictions(scene, state);

@@ -2,6 +2,8 @@
 
 #[path = "drain/endings.rs"]
 mod endings;
+#[path = "drain/marathon.rs"]
+mod marathon;
 #[path = "drain/moves.rs"]
 mod moves;
 #[path = "drain/preview.rs"]
@@ -10,6 +12,8 @@ mod preview;
 mod room;
 #[path = "drain/rule.rs"]
 mod rule;
+#[path = "drain/stranded.rs"]
+mod stranded;
 
 use std::time::Duration;
 

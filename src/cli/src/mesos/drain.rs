@@ -69,7 +69,7 @@ pub struct Drain {
     /// How long a replacement must stay healthy before it counts
     #[arg(long, value_name = "DURATION", requires = "wait_healthy", default_value = "10s", value_parser = time::duration)]
     min_healthy: Duration,
-    /// Do not wait for this service, job or framework; can be repeated
+    /// Do not wait for this service, job or framework, or for SERVICE@FRAMEWORK; can be repeated
     #[arg(long, value_name = "NAME", requires = "wait_healthy")]
     ignore: Vec<String>,
 }

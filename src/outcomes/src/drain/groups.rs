@@ -178,10 +178,10 @@ fn possible_names(task: &Task<'_>) -> Vec<String> {
 
 /// Whether `--ignore NAME` means this task.
 pub fn is_named(task: &Task<'_>, framework_name: &str, name: &str) -> bool {
-    let of_id = name
-        .strip_suffix(&*task.framework_id)
-        .and_then(|rest| rest.strip_suffix('@'));
-    let service = of_id.unwrap_or(name);
+    let qualified = [&*task.framework_id, framework_name]
+        .into_iter()
+        .find_map(|framework| name.strip_suffix(framework)?.strip_suffix('@'));
+    let service = qualified.unwrap_or(name);
 
     name == framework_name
         || name == task.framework_id
@@ -235,7 +235,7 @@ pub(super) fn of<'a>(index: &Index<'a>, ignored: &[String]) -> BTreeMap<GroupKey
     for (key, group) in &mut groups {
         let replicas = group.replicas(index.now.time);
         group.is_replicated = match key.framework_id {
-            Some(_) => replicas.len() > 1 || group.wanted > Some(1),
+            Some(_) => group.wanted.unwrap_or(replicas.len()) > 1,
             None => replicas
                 .iter()
                 .any(|task| task.framework_id != replicas[0].framework_id),

@@ -1,12 +1,13 @@
 //! Which replicas can be killed alone, and what their replacements need.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::time::Duration;
 
-use proto::mesos::v1::master::response::GetState;
+use proto::mesos::v1::master::response::{GetState, get_executors};
 use proto::mesos::v1::{self, ExecutorInfo, executor_info};
 
+use super::Scene;
 use super::room::{Demand, is_volume};
 use crate::Task;
 
@@ -28,7 +29,9 @@ impl fmt::Display for Hindrance {
             Self::Unsupported => "this master cannot kill single tasks",
             Self::Denied => "you may not kill its tasks (ACL teardown_frameworks)",
             Self::Volume => "a replica has a persistent volume",
-            Self::Grouped => "a replica is in a task group, or shares its executor",
+            Self::Grouped => {
+                "a replica shares its executor, or is in a task group with a job or another replica"
+            }
             Self::HiddenExecutor => "you may not view its executors (ACL view_executors)",
             Self::NoRoom => "the other active agents have no room for its replicas",
             Self::Unhealthy => "its only replica is not healthy",
@@ -39,11 +42,19 @@ impl fmt::Display for Hindrance {
 /// A live task, with what the master's state adds to an observation.
 pub(super) struct Replica<'a> {
     pub(super) task: &'a Task<'a>,
+    /// The other tasks of its task group, which end with it.
+    pub(super) companions: Vec<&'a Task<'a>>,
     pub(super) demand: Demand<'a>,
     pub(super) hindrance: Option<Hindrance>,
 }
 
-impl Replica<'_> {
+impl<'a> Replica<'a> {
+    pub(super) fn tasks(&self) -> impl Iterator<Item = &'a Task<'a>> {
+        [self.task]
+            .into_iter()
+            .chain(self.companions.iter().copied())
+    }
+
     /// A kill's grace period overrides the task's own, but a drain's limit must only shorten it.
     pub(super) fn grace_period(&self, limit: Option<Duration>) -> Option<Duration> {
         let policy = self.demand.task.kill_policy;
@@ -54,87 +65,138 @@ impl Replica<'_> {
 }
 
 /// The IDs of a framework, one of its tasks or executors, and the agent.
-type Key<'a> = [&'a str; 3];
-
-/// The master's tasks and executors, arranged for lookups.
-#[derive(Default)]
-pub(super) struct Listing<'a> {
-    tasks: HashMap<Key<'a>, &'a v1::Task>,
-    executors: HashMap<Key<'a>, &'a ExecutorInfo>,
-    tasks_per_executor: HashMap<Key<'a>, usize>,
-}
+pub(super) type Key<'a> = [&'a str; 3];
 
 fn key_beside<'a>(task: &'a v1::Task, id: &'a str) -> Key<'a> {
     [&task.framework_id.value, id, &task.agent_id.value]
 }
 
-fn executor_key(task: &v1::Task) -> Option<Key<'_>> {
+pub(super) fn key_of_task(task: &v1::Task) -> Key<'_> {
+    key_beside(task, &task.task_id.value)
+}
+
+pub(super) fn key_of_observed<'a>(task: &'a Task<'a>) -> Key<'a> {
+    [&task.framework_id, &task.id, &task.agent_id]
+}
+
+pub(super) fn executor_key(task: &v1::Task) -> Option<Key<'_>> {
     Some(key_beside(task, &task.executor_id.as_ref()?.value))
 }
 
+pub(super) fn key_of_executor(executor: &get_executors::Executor) -> Option<Key<'_>> {
+    let info = &executor.executor_info;
+    let framework = &info.framework_id.as_ref()?.value;
+    Some([framework, &info.executor_id.value, &executor.agent_id.value])
+}
+
+/// The master's tasks and executors, arranged for lookups.
+#[derive(Default)]
+pub(super) struct Listing<'a> {
+    tasks: HashMap<Key<'a>, &'a v1::Task>,
+    completed: HashMap<Key<'a>, &'a v1::Task>,
+    executors: HashMap<Key<'a>, &'a ExecutorInfo>,
+    tasks_of_executor: HashMap<Key<'a>, Vec<&'a v1::Task>>,
+    /// The observed tasks that are live.
+    live: HashMap<Key<'a>, &'a Task<'a>>,
+    /// The live tasks of the services that declare their count.
+    counted: HashSet<Key<'a>>,
+}
+
 impl<'a> Listing<'a> {
-    pub(super) fn new(state: &'a GetState) -> Self {
+    pub(super) fn new(scene: &Scene<'a>, state: &'a GetState) -> Self {
         let mut listing = Self::default();
         for task in state.get_tasks.iter().flat_map(|list| &list.tasks) {
-            let key = key_beside(task, &task.task_id.value);
-            listing.tasks.insert(key, task);
+            listing.tasks.insert(key_of_task(task), task);
             if let Some(key) = executor_key(task) {
-                *listing.tasks_per_executor.entry(key).or_default() += 1;
+                listing.tasks_of_executor.entry(key).or_default().push(task);
+            }
+        }
+        for task in state
+            .get_tasks
+            .iter()
+            .flat_map(|list| &list.completed_tasks)
+        {
+            listing.completed.insert(key_of_task(task), task);
+        }
+        for executor in state.get_executors.iter().flat_map(|list| &list.executors) {
+            if let Some(key) = key_of_executor(executor) {
+                listing.executors.insert(key, &executor.executor_info);
             }
         }
 
-        for executor in state.get_executors.iter().flat_map(|list| &list.executors) {
-            let info = &executor.executor_info;
-            if let Some(framework) = &info.framework_id {
-                let key = [
-                    framework.value.as_str(),
-                    &info.executor_id.value,
-                    &executor.agent_id.value,
-                ];
-                listing.executors.insert(key, info);
-            }
+        for task in scene.reading.now.tasks.iter().filter(|task| task.is_live()) {
+            listing.live.insert(key_of_observed(task), task);
+        }
+        for group in scene.groups.values().filter(|group| group.wanted.is_some()) {
+            listing.counted.extend(group.live().map(key_of_observed));
         }
         listing
     }
 
     /// `None` if the task has ended since it was observed.
     pub(super) fn replica(&self, task: &'a Task<'a>) -> Option<Replica<'a>> {
-        let listed = *self
-            .tasks
-            .get(&[&*task.framework_id, &*task.id, &*task.agent_id])?;
-        let executor = executor_key(listed).and_then(|key| self.executors.get(&key).copied());
-        let hindrance = self.hindrance(listed, executor);
-
-        let mut resources = Vec::from_iter(&listed.resources);
-        // A shared executor must not be counted once for each of its tasks.
-        if let Some(executor) = executor.filter(|_| hindrance.is_none()) {
-            resources.extend(&executor.resources);
-        }
-
-        Some(Replica {
+        let listed = *self.tasks.get(&key_of_observed(task))?;
+        let mut replica = Replica {
             task,
-            demand: Demand {
-                task: listed,
-                resources,
-            },
-            hindrance,
-        })
-    }
-
-    fn hindrance(&self, task: &v1::Task, executor: Option<&ExecutorInfo>) -> Option<Hindrance> {
-        let of_executor = executor.iter().flat_map(|executor| &executor.resources);
-        if task.resources.iter().chain(of_executor).any(is_volume) {
-            return Some(Hindrance::Volume);
-        }
-
-        let key = executor_key(task)?;
-        let Some(executor) = executor else {
-            return Some(Hindrance::HiddenExecutor);
+            companions: Vec::new(),
+            demand: own_demand(listed),
+            hindrance: None,
         };
 
-        // The master does not know which tasks of a custom executor form a group.
-        let is_shared = self.tasks_per_executor[&key] > 1;
-        (is_shared || executor.r#type() == executor_info::Type::Default)
-            .then_some(Hindrance::Grouped)
+        if let Some(key) = executor_key(listed) {
+            match self.executors.get(&key) {
+                Some(executor) => self.add_executor(&mut replica, key, executor),
+                None => replica.hindrance = Some(Hindrance::HiddenExecutor),
+            }
+        }
+        Some(replica)
+    }
+
+    /// What a task needed that may have ended. The master no longer lists its executor.
+    pub(super) fn last_demand(&self, task: &'a Task<'a>) -> Option<Demand<'a>> {
+        let key = key_of_observed(task);
+        let listed = self.tasks.get(&key).or_else(|| self.completed.get(&key))?;
+        Some(own_demand(listed))
+    }
+
+    /// The master does not know which tasks form a group. All tasks of a default executor are taken
+    /// for one, as in Marathon. If that is wrong, a move waits in vain for the others' replacements.
+    fn add_executor(&self, replica: &mut Replica<'a>, key: Key<'a>, executor: &'a ExecutorInfo) {
+        let mut others = self.tasks_of_executor[&key].clone();
+        others.retain(|other| other.task_id.value != replica.task.id);
+        let is_group = executor.r#type() == executor_info::Type::Default;
+
+        let mut shared = Vec::from_iter(&executor.resources);
+        if is_group {
+            shared.extend(others.iter().flat_map(|other| &other.resources));
+        }
+        replica.demand.has_volume |= shared.iter().copied().any(is_volume);
+
+        let companions: Vec<_> = others
+            .iter()
+            .filter_map(|other| self.live.get(&key_of_task(other)).copied())
+            .collect();
+        let is_counted = |task: &'a Task<'a>| self.counted.contains(&key_of_observed(task));
+        let moves_as_group = is_group
+            && is_counted(replica.task)
+            && !companions
+                .iter()
+                .any(|one| one.declared_job || is_counted(one));
+
+        // A shared executor must not be counted once for each of its tasks.
+        if others.is_empty() || moves_as_group {
+            replica.companions = companions;
+            replica.demand.resources.extend(shared);
+        } else {
+            replica.hindrance = Some(Hindrance::Grouped);
+        }
+    }
+}
+
+fn own_demand(task: &v1::Task) -> Demand<'_> {
+    Demand {
+        task,
+        resources: Vec::from_iter(&task.resources),
+        has_volume: task.resources.iter().any(is_volume),
     }
 }

@@ -11,6 +11,8 @@ pub struct Obstacle {
     pub text: String,
     /// The value for `--ignore` that removes this obstacle, and no other team's protection.
     pub ignore: Option<String>,
+    /// A sentence that says how to remove it without an outage.
+    pub remedy: Option<&'static str>,
 }
 
 impl Obstacle {
@@ -18,12 +20,22 @@ impl Obstacle {
         Self {
             text: format!("{}: {cause}", key.describe(index)),
             ignore: Some(key.id()),
+            remedy: None,
         }
+    }
+
+    pub(super) fn with_remedy(mut self, remedy: &'static str) -> Self {
+        self.remedy = Some(remedy);
+        self
     }
 }
 
 impl From<String> for Obstacle {
     fn from(text: String) -> Self {
-        Self { text, ignore: None }
+        Self {
+            text,
+            ignore: None,
+            remedy: None,
+        }
     }
 }

@@ -4,23 +4,24 @@ use std::collections::{BTreeSet, HashSet};
 
 use proto::mesos::v1::master::response::GetState;
 
-use super::mobility::Hindrance;
 use super::moves::Plan;
 use super::readiness::NOT_SUBSCRIBED;
-use super::{AgentIds, Guard, Obstacle, Reading, Scene, Settings, groups};
+use super::{AgentIds, Guard, Obstacle, Reading, Scene, Settings, Stranded, groups, task_key};
 use crate::Observation;
 use crate::index::Index;
 
 #[derive(Debug, Default)]
 pub struct Preview {
-    /// What the drain would wait for until its time limit, unless the cluster changes.
+    /// What the drain would wait for before it kills a replica of the service in question.
     pub obstacles: Vec<Obstacle>,
     /// The notes of [`Guard::take_notes`] about replicas that are drained together.
     pub not_moving: Vec<String>,
     /// The services whose replicas leave one at a time.
     pub movable: BTreeSet<String>,
-    /// The services that would stay one replica short, as in [`Guard::stranded_services`].
-    pub stranded: BTreeSet<String>,
+    /// The services that would lack a replica until the undrain, as in [`Guard::stranded_services`].
+    pub stranded: Vec<Stranded>,
+    /// A line for each service whose replicas are killed, and then awaited in vain.
+    pub unreplaced: Vec<String>,
     /// The services whose replicas count as soon as they run, for lack of a health check.
     pub unchecked: Vec<String>,
 }
@@ -54,40 +55,60 @@ pub fn preview(mut reading: Reading<'_>, settings: &Settings, state: &GetState) 
     let plan = guard.plan(&scene, &agents, state);
 
     obstacles.extend(plan.waits.iter().cloned());
-    obstacles.extend(without_replacement(&scene, &agents, &plan));
+    obstacles.extend(without_scheduler(&scene, &agents));
     let mut seen = HashSet::new();
     obstacles.retain(|obstacle| seen.insert(obstacle.text.clone()));
 
-    let index = &scene.index;
-    let stranded = plan.stranded.iter().map(|(key, _)| key.describe(index));
     Preview {
         obstacles,
-        movable: plan.leaving.iter().map(|key| key.describe(index)).collect(),
-        stranded: stranded.collect(),
+        movable: movable_services(&scene, &agents, &plan),
+        unreplaced: without_replacement(&scene, &plan),
         unchecked: unchecked_services(&scene, &agents),
+        stranded: plan.stranded.into_iter().map(|(_, one)| one).collect(),
         not_moving: plan.not_moving,
     }
 }
 
-/// The services whose replicas on `agents` would not be replaced.
-fn without_replacement(scene: &Scene<'_>, agents: &AgentIds, plan: &Plan<'_>) -> Vec<Obstacle> {
+fn movable_services(scene: &Scene<'_>, agents: &AgentIds, plan: &Plan<'_>) -> BTreeSet<String> {
+    let mut services = BTreeSet::new();
+    for (key, group) in scene.groups.iter().filter(|(_, group)| group.is_listed) {
+        let tasks = scene.remaining_on(group, agents);
+        let mut keys = tasks.iter().copied().map(task_key);
+        if !tasks.is_empty() && keys.all(|key| plan.stopped_singly.contains(&key)) {
+            services.insert(key.describe(&scene.index));
+        }
+    }
+    services
+}
+
+fn without_replacement(scene: &Scene<'_>, plan: &Plan<'_>) -> Vec<String> {
     let index = &scene.index;
-    let mut obstacles = Vec::new();
+    let mut lines = Vec::new();
     for key in &plan.crowded_out {
         // A presumed job gets time to finish, and then needs no room.
-        if scene.groups[key]
-            .longest_job_seconds(index.now.time)
-            .is_none()
-        {
-            obstacles.push(Obstacle::new(index, key, Hindrance::NoRoom));
+        let job_seconds = scene.groups[key].longest_job_seconds(index.now.time);
+        if job_seconds.is_none() {
+            lines.push(format!(
+                "the other active agents have no room for {}. The drain can stop its replicas \
+                 anyway, and exits with 6 unless they are replaced",
+                key.describe(index)
+            ));
         }
     }
 
     for key in &plan.with_volumes {
-        let cause = "a replica cannot run elsewhere, because of its volume";
-        obstacles.push(Obstacle::new(index, key, cause));
+        lines.push(format!(
+            "{} has a replica that stops until the undrain, because of its volume. \
+             The drain then exits with 6 unless that replica is replaced",
+            key.describe(index)
+        ));
     }
+    lines
+}
 
+fn without_scheduler(scene: &Scene<'_>, agents: &AgentIds) -> Vec<Obstacle> {
+    let index = &scene.index;
+    let mut obstacles = Vec::new();
     for (key, group) in scene.groups.iter().filter(|(_, group)| group.is_listed) {
         if let Some(task) = group.live_on(agents).first()
             && !index.is_subscribed(&task.framework_id)

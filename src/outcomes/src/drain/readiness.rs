@@ -12,9 +12,11 @@
 //! * The leader shows all tasks. The command waits while agents reregister, or while the metrics
 //!   show that tasks are hidden.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use super::groups::{Group, GroupKey, is_ignored};
+use super::losses::RESTORE;
+use super::mobility::{Key, key_of_observed};
 use super::{AgentIds, Guard, Obstacle, Scene, TaskKey, task_key};
 use crate::{Condition, Task, WINDOW_SECONDS};
 
@@ -24,22 +26,36 @@ const SHORT_JOB_SECONDS: f64 = 120.0;
 pub(super) const NOT_SUBSCRIBED: &str =
     "its scheduler is not subscribed, and could not replace its tasks";
 
+const MOVE_BY_KILL: &str = "To keep a service up, move one replica that has no volume with \
+    'mesos task kill TASK --wait', or give its tasks the label mesos.service.replicas, so that \
+    the drain moves them";
+const MOVE_BY_SCHEDULER: &str = "To keep a service up, have its scheduler restart or add one \
+    replica, which then runs on another agent";
+
+/// The group's undeclared tasks that may be jobs, and are young enough to finish by themselves.
+fn possible_jobs<'a>(scene: &Scene<'a>, key: &GroupKey, group: &Group<'a>) -> Vec<&'a Task<'a>> {
+    let mut tasks: Vec<_> = group.live().filter(|task| task.may_be_job()).collect();
+    if !group.is_listed || group.wanted.is_some() || tasks.is_empty() {
+        return Vec::new();
+    }
+
+    // A scheduler that runs once for each job leaves its history in other frameworks.
+    let now = scene.reading.now.time;
+    let longest = scene.groups[&key.in_all_frameworks()].longest_job_seconds(now);
+    let allowed = SHORT_JOB_SECONDS.max(2.0 * longest.unwrap_or(0.0));
+    tasks.retain(|task| task.age(now) < allowed);
+    tasks
+}
+
 pub(super) fn unfinished_jobs(scene: &Scene<'_>, agents: &AgentIds) -> Vec<Obstacle> {
     let now = scene.reading.now.time;
     let mut obstacles = Vec::new();
-    for (key, group) in scene.groups.iter().filter(|(_, group)| group.is_listed) {
-        // A scheduler that runs once for each job leaves its history in other frameworks.
-        let everywhere = key.in_all_frameworks();
-        let youngest = group
-            .live()
-            .filter(|task| agents.contains(&*task.agent_id) && task.may_be_job())
+    for (key, group) in &scene.groups {
+        let youngest = possible_jobs(scene, key, group)
+            .into_iter()
+            .filter(|task| agents.contains(&*task.agent_id))
             .min_by(|a, b| a.age(now).total_cmp(&b.age(now)));
-        let Some(task) = youngest.filter(|_| group.wanted.is_none()) else {
-            continue;
-        };
-        let longest = scene.groups[&everywhere].longest_job_seconds(now);
-        let allowed = SHORT_JOB_SECONDS.max(2.0 * longest.unwrap_or(0.0));
-        if task.age(now) < allowed {
+        if let Some(task) = youngest {
             let place = scene.index.locate(task);
             let cause = format!("{place} may be a job, and gets time to finish");
             obstacles.push(Obstacle::new(&scene.index, key, cause));
@@ -49,6 +65,22 @@ pub(super) fn unfinished_jobs(scene: &Scene<'_>, agents: &AgentIds) -> Vec<Obsta
 }
 
 impl Guard {
+    /// The tasks whose room is worth waiting for. A guess must not use up the time limit, because a
+    /// stream of short tasks would then fail every drain.
+    pub(super) fn ending_tasks<'a>(&self, scene: &Scene<'a>) -> HashSet<Key<'a>> {
+        let mut tasks = Vec::from_iter(&scene.reading.now.tasks);
+        tasks.retain(|task| {
+            task.declared_job && !is_ignored(&scene.index, task, &self.settings.ignored)
+        });
+
+        if scene.reading.elapsed < self.settings.job_seconds / 2.0 {
+            for (key, group) in &scene.groups {
+                tasks.extend(possible_jobs(scene, key, group));
+            }
+        }
+        tasks.into_iter().map(key_of_observed).collect()
+    }
+
     pub(super) fn declared_jobs(&self, scene: &Scene<'_>, agents: &AgentIds) -> Vec<Obstacle> {
         let index = &scene.index;
         let mut obstacles = Vec::new();
@@ -67,13 +99,14 @@ impl Guard {
                 obstacles.push(Obstacle {
                     text: format!("job {name}: {} has not finished", index.locate(task)),
                     ignore: Some(key.id()),
+                    remedy: None,
                 });
             }
         }
         obstacles
     }
 
-    /// The replicas in `movable` will have moved to other agents before the drain.
+    /// The tasks in `movable` leave one at a time, under the rule for declared services.
     pub(super) fn dangers(
         &self,
         scene: &Scene<'_>,
@@ -86,7 +119,7 @@ impl Guard {
                 && !key.has_ended(&scene.index)
                 && let Some(danger) = self.danger(scene, key, group, agents, movable)
             {
-                obstacles.push(Obstacle::new(&scene.index, key, danger));
+                obstacles.push(danger);
             }
         }
         obstacles
@@ -99,14 +132,14 @@ impl Guard {
         group: &Group<'_>,
         agents: &AgentIds,
         movable: &BTreeSet<TaskKey>,
-    ) -> Option<String> {
+    ) -> Option<Obstacle> {
         let index = &scene.index;
         let now = index.now.time;
         let is_affected = |task: &Task<'_>| agents.contains(&*task.agent_id);
         let (affected, others): (Vec<_>, Vec<_>) = group.live().partition(|task| is_affected(task));
         let first = affected.first()?;
         if group.is_listed && !index.is_subscribed(&first.framework_id) {
-            return Some(NOT_SUBSCRIBED.to_owned());
+            return Some(Obstacle::new(index, key, NOT_SUBSCRIBED));
         }
         // It would be mistaken for a replacement. One that has been stuck for long is unlikely to become healthy.
         let starting = group.live().find(|task| {
@@ -115,7 +148,8 @@ impl Guard {
                 && task.age(now) < WINDOW_SECONDS
         });
         if let Some(task) = starting {
-            return Some(format!("{} is not healthy yet", index.locate(task)));
+            let cause = format!("{} is not healthy yet", index.locate(task));
+            return Some(Obstacle::new(index, key, cause));
         }
         let is_job = first.may_be_job() && group.longest_job_seconds(now).is_some();
         // No order of drains can keep a single replica running.
@@ -151,7 +185,7 @@ impl Guard {
             .iter()
             .find(|task| index.is_healthy(task) && !scene.is_leaving(task));
         let last = format!("its last {} replica", group.good_state());
-        Some(if let Some(task) = survivors.first() {
+        let cause = if let Some(task) = survivors.first() {
             format!(
                 "it would depend on {}, whose agent somebody else has just deactivated",
                 index.locate(task)
@@ -169,10 +203,22 @@ impl Guard {
                 index.locate(task)
             )
         } else {
-            format!(
-                "the next drain would stop {last}. \
-                 Move one to another agent, or accept the outage with --ignore"
-            )
-        })
+            let obstacle = Obstacle::new(index, key, format!("the next drain would stop {last}"));
+            return Some(obstacle.with_remedy(self.way_to_keep_a_replica(scene, &affected)));
+        };
+        Some(Obstacle::new(index, key, cause))
+    }
+
+    /// For a service whose only healthy replicas are among `affected`.
+    fn way_to_keep_a_replica(&self, scene: &Scene<'_>, affected: &[&Task<'_>]) -> &'static str {
+        let healthy = affected.iter().filter(|task| scene.index.is_healthy(task));
+        let is_denied = |task: &&Task<'_>| self.settings.denied.contains(&*task.framework_id);
+        if healthy.count() <= 1 {
+            RESTORE
+        } else if self.settings.can_kill && !affected.iter().any(is_denied) {
+            MOVE_BY_KILL
+        } else {
+            MOVE_BY_SCHEDULER
+        }
     }
 }

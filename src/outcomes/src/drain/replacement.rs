@@ -20,6 +20,7 @@ use std::collections::{BTreeSet, HashSet};
 use proto::mesos::TaskState;
 
 use super::groups::{Group, GroupKey};
+use super::losses::RESTORE;
 use super::{Guard, Obstacle, Scene, TaskKey, task_key};
 use crate::{Condition, Task, WINDOW_SECONDS};
 
@@ -139,10 +140,12 @@ impl<'a> Scene<'a> {
 }
 
 impl Guard {
+    /// The displaced tasks in `stranded` need no replacement.
     pub(super) fn expect_replacements(
         &mut self,
         scene: &Scene<'_>,
         is_displaced: impl Fn(&Task<'_>) -> bool,
+        stranded: &BTreeSet<TaskKey>,
     ) {
         let time = scene.reading.now.time;
         for (key, group) in &scene.groups {
@@ -156,18 +159,21 @@ impl Guard {
                 time,
                 ..Expectation::default()
             };
+            let mut has_stranded = false;
             for task in group.live() {
                 let counts = match task.condition() {
                     Condition::Starting => task.age(time) < WINDOW_SECONDS,
                     condition => condition == Condition::Healthy,
                 };
-                if (counts || task.ran()) && is_displaced(task) {
+                if stranded.contains(&task_key(task)) {
+                    has_stranded = true;
+                } else if (counts || task.ran()) && is_displaced(task) {
                     expectation.displaced.insert(task_key(task));
                 } else if counts {
                     expectation.others.insert(task_key(task));
                 }
             }
-            if !expectation.displaced.is_empty() && self.protects(key, group) {
+            if (has_stranded || !expectation.displaced.is_empty()) && self.protects(key, group) {
                 expectation.original_count = expectation.replicas();
                 expectation.count = expectation.replicas();
                 expectation.namesakes = scene
@@ -176,14 +182,6 @@ impl Guard {
                     .map(|(id, _)| id.clone())
                     .collect();
                 self.expectations.insert(key.clone(), expectation);
-            }
-        }
-    }
-
-    pub(super) fn expect_no_replacement(&mut self, scene: &Scene<'_>, task: &Task<'_>) {
-        for (key, group) in &scene.groups {
-            if group.tasks.iter().any(|other| std::ptr::eq(*other, task)) {
-                self.expectations.remove(key);
             }
         }
     }
@@ -266,11 +264,11 @@ impl Guard {
         )
     }
 
-    pub(super) fn describe_shortage(
+    pub(super) fn describe_shortage<'a>(
         &self,
-        scene: &Scene<'_>,
+        scene: &Scene<'a>,
         key: &GroupKey,
-        group: &Group<'_>,
+        group: &Group<'a>,
         expected: usize,
     ) -> Obstacle {
         let index = &scene.index;
@@ -286,7 +284,14 @@ impl Guard {
                 .filter(|task| task.condition() == condition && index.is_recent(task))
                 .max_by(|a, b| a.updated.total_cmp(&b.updated))
         };
-        let healthy = staying().filter(|task| index.is_healthy(task)).count();
+        let serving: Vec<_> = staying().filter(|task| index.is_healthy(task)).collect();
+        let healthy = serving.len();
+        let missing = group.unreplaced(&serving);
+        let crashed = missing.iter().find(|task| {
+            task.condition() == Condition::Crashed
+                && index.is_recent(task)
+                && !scene.is_leaving(task)
+        });
         let good = group.good_state();
         let stopping = group.tasks.iter().find(|task| {
             task.state == TaskState::TaskKilling || task.is_live() && scene.is_leaving(task)
@@ -305,14 +310,16 @@ impl Guard {
             .is_some_and(|id| !index.is_subscribed(id))
         {
             "its scheduler is not subscribed".to_owned()
-        } else if let Some(task) = latest(Condition::Crashed) {
+        } else if let Some(task) = crashed {
             format!("{} ended with {}", index.locate(task), task.ending())
         } else if let Some(task) = stopping {
             format!("{} is still stopping", index.locate(task))
+        } else if let Some(task) = missing.first() {
+            format!("{} has ended, and {NO_REPLACEMENT}", index.locate(task))
         } else {
             NO_REPLACEMENT.to_owned()
         };
         let text = format!("{healthy} of {expected} replicas are {good}; {cause}");
-        Obstacle::new(index, key, text)
+        Obstacle::new(index, key, text).with_remedy(RESTORE)
     }
 }

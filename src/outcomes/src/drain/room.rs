@@ -3,7 +3,7 @@
 //! Only resources and declared constraints are visible here. Quota, or a scheduler's own rules,
 //! can still prevent a launch.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::Ipv6Addr;
 
 use proto::mesos::v1::framework_info::capability;
@@ -11,11 +11,21 @@ use proto::mesos::v1::master::response::GetState;
 use proto::mesos::v1::{AgentInfo, Resource, Task};
 
 use super::AgentIds;
+use super::mobility::{Key, executor_key, key_of_executor, key_of_task};
 
 /// The key of the task labels that limit a service to some agents: `HOST` or `NAME:VALUE`.
 const ON: &str = "mesos.service.on";
 /// The key of the task labels that name a port that every replica needs.
 const PORT: &str = "mesos.service.port";
+
+/// What keeps a replica on its agent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pin {
+    Volume,
+    /// A fixed port or `--on`.
+    Labels,
+    Room,
+}
 
 /// Resources of one kind can replace each other.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,13 +85,14 @@ fn may_use(role: &str, reservation: Option<&str>) -> bool {
 /// What the replacement of a task needs.
 pub(super) struct Demand<'a> {
     pub(super) task: &'a Task,
-    /// Including those of its executor.
+    /// Including those of its executor and its task group.
     pub(super) resources: Vec<&'a Resource>,
+    pub(super) has_volume: bool,
 }
 
 impl<'a> Demand<'a> {
     /// Whether it has a fixed port or `--on`.
-    pub(super) fn is_constrained(&self) -> bool {
+    fn is_constrained(&self) -> bool {
         [ON, PORT]
             .iter()
             .any(|key| !self.label_values(key).is_empty())
@@ -128,6 +139,27 @@ fn has_attribute(agent: &AgentInfo, name: &str, value: &str) -> bool {
     })
 }
 
+/// The resources that are in use on one agent.
+#[derive(Clone, Default)]
+struct Usage<'a> {
+    lasting: Vec<&'a Resource>,
+    of_jobs: Vec<&'a Resource>,
+}
+
+impl<'a> Usage<'a> {
+    fn add(&mut self, resources: &'a [Resource], is_job: bool) {
+        if is_job {
+            self.of_jobs.extend(resources);
+        } else {
+            self.lasting.extend(resources);
+        }
+    }
+
+    fn all(&self) -> impl Iterator<Item = &'a Resource> {
+        self.lasting.iter().chain(&self.of_jobs).copied()
+    }
+}
+
 /// An agent that can take replacements.
 #[derive(Clone)]
 struct Host<'a> {
@@ -135,34 +167,43 @@ struct Host<'a> {
     total: &'a [Resource],
     /// By kind and by the role for which they are reserved.
     free: BTreeMap<(Kind<'a>, Option<&'a str>), u64>,
-    used: Vec<&'a Resource>,
+    used: Usage<'a>,
     /// The fixed ports of planned replacements.
     planned_ports: Vec<u64>,
 }
 
 impl<'a> Host<'a> {
-    fn new(info: &'a AgentInfo, total: &'a [Resource], used: Vec<&'a Resource>) -> Self {
-        let mut free = BTreeMap::<_, u64>::new();
-        for resource in total.iter().filter(|resource| !is_volume(resource)) {
-            let pool = free
-                .entry((Kind::of(resource), reservation(resource)))
-                .or_default();
-            *pool = pool.saturating_add(amount(resource));
-        }
-        for &resource in used.iter().filter(|resource| !is_volume(resource)) {
-            let pool = free
-                .entry((Kind::of(resource), reservation(resource)))
-                .or_default();
-            *pool = pool.saturating_sub(amount(resource));
-        }
-
-        Self {
+    fn new(info: &'a AgentInfo, total: &'a [Resource], used: Usage<'a>) -> Self {
+        let mut host = Self {
             info,
             total,
-            free,
-            used,
+            free: BTreeMap::new(),
+            used: Usage::default(),
             planned_ports: Vec::new(),
+        };
+        host.adjust_free(total.iter(), u64::saturating_add);
+        host.adjust_free(used.all(), u64::saturating_sub);
+        host.used = used;
+        host
+    }
+
+    fn adjust_free(
+        &mut self,
+        resources: impl Iterator<Item = &'a Resource>,
+        operation: fn(u64, u64) -> u64,
+    ) {
+        for resource in resources.filter(|resource| !is_volume(resource)) {
+            let key = (Kind::of(resource), reservation(resource));
+            let pool = self.free.entry(key).or_default();
+            *pool = operation(*pool, amount(resource));
         }
+    }
+
+    fn after_jobs(&self) -> Self {
+        let mut host = self.clone();
+        let released = std::mem::take(&mut host.used.of_jobs);
+        host.adjust_free(released.into_iter(), u64::saturating_add);
+        host
     }
 
     fn has_gpus(&self) -> bool {
@@ -175,7 +216,7 @@ impl<'a> Host<'a> {
         self.total
             .iter()
             .any(|one| has_port(one, port) && may_use(role, reservation(one)))
-            && !self.used.iter().any(|one| has_port(one, port))
+            && !self.used.all().any(|one| has_port(one, port))
             && !self.planned_ports.contains(&port)
     }
 
@@ -189,7 +230,7 @@ impl<'a> Host<'a> {
 
     /// This agent after the launch, if that is allowed and fits.
     fn after(&self, demand: &Demand<'_>) -> Option<Self> {
-        if !self.is_allowed(demand) {
+        if demand.has_volume || !self.is_allowed(demand) {
             return None;
         }
 
@@ -218,26 +259,30 @@ impl<'a> Host<'a> {
 }
 
 /// The free resources of the active agents. Offered resources count as free.
-#[derive(Clone)]
 pub(super) struct Room<'a> {
     state: &'a GetState,
     hosts: Vec<Host<'a>>,
 }
 
 impl<'a> Room<'a> {
-    pub(super) fn new(state: &'a GetState, excluded: &AgentIds) -> Self {
+    /// `jobs` are the tasks that are expected to end.
+    pub(super) fn new(state: &'a GetState, excluded: &AgentIds, jobs: &HashSet<Key<'_>>) -> Self {
         // An agent's `allocated_resources` omit the roles that the principal may not view.
-        let mut used = HashMap::<&str, Vec<&Resource>>::new();
+        let mut used = HashMap::<&str, Usage<'_>>::new();
+        let mut runs_only_jobs = HashMap::new();
         for task in state.get_tasks.iter().flat_map(|list| &list.tasks) {
-            used.entry(&task.agent_id.value)
-                .or_default()
-                .extend(&task.resources);
+            let is_job = jobs.contains(&key_of_task(task));
+            let usage = used.entry(&task.agent_id.value).or_default();
+            usage.add(&task.resources, is_job);
+            if let Some(executor) = executor_key(task) {
+                *runs_only_jobs.entry(executor).or_insert(true) &= is_job;
+            }
         }
         for executor in state.get_executors.iter().flat_map(|list| &list.executors) {
-            let resources = &executor.executor_info.resources;
-            used.entry(&executor.agent_id.value)
-                .or_default()
-                .extend(resources);
+            let key = key_of_executor(executor);
+            let is_job = key.is_some_and(|key| runs_only_jobs.get(&key) == Some(&true));
+            let usage = used.entry(&executor.agent_id.value).or_default();
+            usage.add(&executor.executor_info.resources, is_job);
         }
 
         let mut hosts = Vec::new();
@@ -254,9 +299,20 @@ impl<'a> Room<'a> {
         Self { state, hosts }
     }
 
-    /// Whether a fixed port or `--on` rules out every agent, so that no free resources would help.
-    pub(super) fn excludes(&self, demand: &Demand<'_>) -> bool {
-        demand.is_constrained() && !self.hosts.iter().any(|host| host.is_allowed(demand))
+    /// Why no agent can run this replacement, even when its jobs have ended.
+    pub(super) fn pin(&self, demand: &Demand<'_>) -> Option<Pin> {
+        if demand.has_volume {
+            return Some(Pin::Volume);
+        }
+
+        let mut later = Self {
+            state: self.state,
+            hosts: self.hosts.iter().map(Host::after_jobs).collect(),
+        };
+        if demand.is_constrained() && !later.hosts.iter().any(|host| host.is_allowed(demand)) {
+            return Some(Pin::Labels);
+        }
+        (!later.take([demand].into_iter())).then_some(Pin::Room)
     }
 
     /// Sets resources aside for all these replacements, or for none.

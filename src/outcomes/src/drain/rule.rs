@@ -1,27 +1,30 @@
 //! The rule for services that declare their count: a drain never leaves one two replicas short.
 //!
-//! So a healthy replica leaves only when the count is stable, and there is room for all that must
-//! leave. A sick replica leaves first, because its loss costs nothing.
+//! So a healthy replica leaves only when the count is stable, and at most one of the replicas on
+//! all selected agents has nowhere to go. A sick replica leaves first, because its loss costs
+//! nothing.
+//!
+//! A verdict covers all selected agents, not only those whose turn it is, so the preview and the
+//! drain agree.
 //!
 //! Only the service's own framework counts, so another team's service of the same name has no
 //! effect. If that framework ends, the command waits for as many replicas in its successor.
-//!
-//! If an agent is already deactivated or drained, an earlier drain is taken to have stopped each
-//! declared replica that was killed there on request in the last 24 hours. If that is wrong, the
-//! command only waits for that service's count, and for room for the agent's tasks.
-
-use proto::mesos::TaskState::{TaskFinished, TaskKilled, TaskKilling};
-use proto::mesos::task_status::Reason;
-use proto::mesos::v1::master::response::GetState;
 
 use super::groups::{Group, GroupKey};
 use super::mobility::{Hindrance, Listing, Replica};
-use super::room::Room;
-use super::{AgentIds, Guard, MEMORY_SECONDS, Obstacle, Scene, task_key};
+use super::room::{Pin, Room};
+use super::{Guard, Obstacle, Scene};
 use crate::{Condition, Task};
 
 const REACTIVATED: &str = "somebody else has reactivated the agent";
 const OTHER_DRAIN: &str = "somebody else has just deactivated another of its agents";
+const SEVERAL_VOLUMES: &str = "several of its replicas cannot move, because they have volumes";
+
+const MAKE_ROOM: &str = "To keep a service up, add or undrain an agent, stop other work, \
+    or select fewer agents";
+const ONE_VOLUME_AT_A_TIME: &str = "To keep a service up, drain one agent at a time. \
+    If its replicas share an agent, first move one's data to another agent";
+const AWAIT_JOB: &str = "To keep a service up, let the job finish, or add an agent";
 
 /// A service that declares its count.
 #[derive(Clone, Copy)]
@@ -31,19 +34,24 @@ pub(super) struct Service<'a> {
     pub(super) wanted: usize,
 }
 
-/// What becomes of a service's replicas on the next agents.
-pub(super) enum Verdict<'a> {
-    Wait(Obstacle),
-    /// They leave one at a time.
-    Leave {
-        /// In a fixed order, so that a repeated run chooses the replica that is already stopping.
-        moving: Vec<Replica<'a>>,
-        /// No other agent may run this one. It is drained last, and not replaced.
-        stranded: Option<&'a Task<'a>>,
-    },
-    /// The rule cannot be kept, so they are drained like replicas that declare nothing.
-    Together(Hindrance),
+impl Service<'_> {
+    pub(super) fn is_single(&self) -> bool {
+        self.wanted <= 1
+    }
 }
+
+/// How a service's replicas leave the selected agents.
+pub(super) struct Departure<'a> {
+    /// They are replaced elsewhere. The order is fixed, so that a repeated run chooses the replica
+    /// that is already stopping.
+    pub(super) moving: Vec<Replica<'a>>,
+    /// Why `moving` are drained together, like replicas that declare nothing.
+    pub(super) hindrance: Option<Hindrance>,
+    /// No other agent can run this one. It stops last, and is not replaced.
+    pub(super) stranded: Option<(Replica<'a>, Pin)>,
+}
+
+pub(super) type Verdict<'a> = Result<Departure<'a>, Obstacle>;
 
 impl<'a> Scene<'a> {
     pub(super) fn declared(&'a self) -> impl Iterator<Item = Service<'a>> {
@@ -54,7 +62,7 @@ impl<'a> Scene<'a> {
     }
 
     /// A replica that is out of contact may well serve, so it is not sick.
-    fn is_sick(&self, task: &Task<'_>) -> bool {
+    pub(super) fn is_sick(&self, task: &Task<'_>) -> bool {
         matches!(task.condition(), Condition::Starting | Condition::Unhealthy)
             && !self.index.is_cut_off(task)
             && !self.is_leaving(task)
@@ -62,122 +70,158 @@ impl<'a> Scene<'a> {
 }
 
 impl Guard {
-    /// `None` if the service has no replica on `agents`. Takes the room for those that move.
+    /// Judges the services on the selected agents, and takes the room for the replicas that move.
     pub(super) fn judge<'a>(
         &self,
         scene: &'a Scene<'a>,
-        service: Service<'a>,
-        agents: &AgentIds,
         listing: &Listing<'a>,
         room: &mut Room<'_>,
-    ) -> Option<Verdict<'a>> {
-        let Some(mut replicas) = self.departures(scene, service, agents, listing) else {
-            return Some(Verdict::Wait(self.shortage(scene, service)));
-        };
-        let last = replicas.last()?;
-        let is_single = service.wanted <= 1;
-
-        // An earlier drain may have stranded a replica, even if these cannot move.
-        let sick = replicas.iter().filter(|one| scene.is_sick(one.task));
-        let is_short = self.stable(scene, service.group).len() + sick.count() < service.wanted;
-        if is_short && !is_single && last.demand.is_constrained() {
-            return Some(Verdict::Wait(self.shortage(scene, service)));
-        }
-
-        // A stranded replica is not killed singly, so nothing can hinder it.
-        let is_only_stranded = !is_single && replicas.len() == 1 && room.excludes(&last.demand);
-        if !is_only_stranded && let Some(hindrance) = self.hindrance(scene, service, &replicas) {
-            return Some(Verdict::Together(hindrance));
-        }
-
-        if is_short {
-            return Some(Verdict::Wait(self.shortage(scene, service)));
-        }
-        if let Some(cause) = interference(scene, service, &replicas) {
-            return Some(Verdict::Wait(Obstacle::new(
-                &scene.index,
-                service.key,
-                cause,
-            )));
-        }
-
-        Some(if room.take(replicas.iter().map(|one| &one.demand)) {
-            Verdict::Leave {
-                moving: replicas,
-                stranded: None,
+    ) -> Vec<(Service<'a>, Verdict<'a>)> {
+        let mut verdicts = Vec::new();
+        let mut undecided = Vec::new();
+        for service in scene.declared() {
+            match self.place_all_but_last(scene, service, listing, room) {
+                Ok(replicas) => undecided.push((service, replicas)),
+                Err(obstacle) => verdicts.push((service, Err(obstacle))),
             }
-        } else if is_single {
-            // No wait can keep a single replica running.
-            Verdict::Together(Hindrance::NoRoom)
-        } else if take_room_but_for_excluded_last(room, &replicas) {
-            let stranded = replicas.pop().map(|last| last.task);
-            Verdict::Leave {
-                moving: replicas,
-                stranded,
-            }
-        } else {
-            Verdict::Wait(Obstacle::new(&scene.index, service.key, Hindrance::NoRoom))
-        })
+        }
+
+        // A replicated service can do without its last replica, so it gets the room that remains.
+        undecided.sort_by_key(|(service, _)| !service.is_single());
+        for (service, mut others) in undecided {
+            let Some(last) = others.pop() else {
+                continue;
+            };
+            let verdict = self
+                .place_last(scene, service, others, last, room)
+                .and_then(|departure| self.check_first_stop(scene, service, departure));
+            verdicts.push((service, verdict));
+        }
+
+        verdicts.sort_by_key(|(service, _)| service.key);
+        verdicts
     }
 
-    /// The replicas that must leave before `agents` are drained, in order.
-    /// `None` if one has just ended.
-    fn departures<'a>(
+    /// Returns all of the service's replicas on the selected agents, in the order of leaving.
+    fn place_all_but_last<'a>(
         &self,
         scene: &Scene<'_>,
         service: Service<'a>,
-        agents: &AgentIds,
         listing: &Listing<'a>,
-    ) -> Option<Vec<Replica<'a>>> {
+        room: &mut Room<'_>,
+    ) -> Result<Vec<Replica<'a>>, Obstacle> {
         let mut replicas = Vec::new();
-        for task in service.group.live_on(agents) {
-            if !scene.is_leaving(task) {
-                replicas.push(listing.replica(task)?);
+        for task in scene.remaining_on(service.group, &self.settings.selected) {
+            // It has ended since it was observed.
+            let replica = listing.replica(task);
+            replicas.push(replica.ok_or_else(|| self.shortage(scene, service))?);
+        }
+        replicas.sort_by_key(|one| {
+            (
+                one.demand.has_volume,
+                !scene.is_sick(one.task),
+                &one.task.id,
+            )
+        });
+        let Some((_, others)) = replicas.split_last() else {
+            return Ok(replicas);
+        };
+
+        if self.is_short(scene, service) && !is_broken_single(scene, service, &replicas) {
+            return Err(self.shortage(scene, service));
+        }
+        if let Some(cause) = interference(scene, service, &replicas) {
+            return Err(Obstacle::new(&scene.index, service.key, cause));
+        }
+        if others.iter().any(|one| one.demand.has_volume) {
+            let obstacle = Obstacle::new(&scene.index, service.key, SEVERAL_VOLUMES);
+            return Err(obstacle.with_remedy(ONE_VOLUME_AT_A_TIME));
+        }
+        if !room.take(others.iter().map(|one| &one.demand)) {
+            return Err(no_room(scene, service.key));
+        }
+        Ok(replicas)
+    }
+
+    fn place_last<'a>(
+        &self,
+        scene: &Scene<'_>,
+        service: Service<'_>,
+        mut moving: Vec<Replica<'a>>,
+        last: Replica<'a>,
+        room: &mut Room<'_>,
+    ) -> Verdict<'a> {
+        let mut hindrance = None;
+        let mut stranded = None;
+        if room.take([&last.demand].into_iter()) {
+            moving.push(last);
+        } else {
+            match room.pin(&last.demand) {
+                Some(pin) if self.may_strand(service, pin) => stranded = Some((last, pin)),
+                // The scheduler can create a new volume when the agent is gone.
+                Some(Pin::Volume) => {
+                    hindrance = Some(Hindrance::Volume);
+                    moving.push(last);
+                }
+                // No wait can keep a single replica running.
+                _ if service.is_single() => {
+                    hindrance = Some(Hindrance::NoRoom);
+                    moving.push(last);
+                }
+                Some(_) => return Err(no_room(scene, service.key)),
+                None => {
+                    let cause = format!("{} until a job ends", Hindrance::NoRoom);
+                    let obstacle = Obstacle::new(&scene.index, service.key, cause);
+                    return Err(obstacle.with_remedy(AWAIT_JOB));
+                }
             }
         }
 
-        // A sick replica on a later agent would otherwise keep the count short for good.
-        if !replicas.is_empty() {
-            let later = service.group.live_on(&self.settings.selected).into_iter();
-            let sick =
-                later.filter(|task| !agents.contains(&*task.agent_id) && scene.is_sick(task));
-            let sick = sick.filter_map(|task| listing.replica(task));
-            replicas.extend(sick.filter(|one| one.hindrance.is_none()));
-        }
-
-        replicas.sort_by_key(|one| {
-            let task = one.task;
-            (
-                !scene.is_sick(task),
-                agents.contains(&*task.agent_id),
-                &task.id,
-            )
-        });
-        Some(replicas)
+        Ok(Departure {
+            hindrance: hindrance.or_else(|| self.hindrance(scene, service, &moving)),
+            moving,
+            stranded,
+        })
     }
 
+    /// Sick replicas count towards the declared number only if they stop before the healthy ones.
+    fn check_first_stop<'a>(
+        &self,
+        scene: &Scene<'_>,
+        service: Service<'_>,
+        departure: Departure<'a>,
+    ) -> Verdict<'a> {
+        let stranded = departure.stranded.iter().map(|(one, _)| one);
+        let mut is_healthy =
+            (departure.moving.iter().chain(stranded)).map(|one| scene.index.is_healthy(one.task));
+        let stops_healthy = match departure.hindrance {
+            Some(_) => is_healthy.any(|is_healthy| is_healthy),
+            None => is_healthy.next() == Some(true),
+        };
+
+        if stops_healthy && self.stable(scene, service.group).len() < service.wanted {
+            return Err(self.shortage(scene, service));
+        }
+        Ok(departure)
+    }
+
+    /// Why these replicas cannot be killed one at a time.
     fn hindrance(
         &self,
         scene: &Scene<'_>,
         service: Service<'_>,
-        replicas: &[Replica<'_>],
+        moving: &[Replica<'_>],
     ) -> Option<Hindrance> {
+        let framework = &*moving.first()?.task.framework_id;
         if !self.settings.can_kill {
             return Some(Hindrance::Unsupported);
         }
-        if self
-            .settings
-            .denied
-            .contains(service.key.framework_id.as_ref()?)
-        {
+        if self.settings.denied.contains(framework) {
             return Some(Hindrance::Denied);
         }
 
-        // The broken only replica of one service must not keep a faulty agent from being drained.
-        let is_broken =
-            service.wanted <= 1 && replicas.iter().any(|one| !scene.index.is_healthy(one.task));
-        let own = replicas.iter().find_map(|one| one.hindrance);
-        own.or(is_broken.then_some(Hindrance::Unhealthy))
+        let own = moving.iter().find_map(|one| one.hindrance);
+        own.or(is_broken_single(scene, service, moving).then_some(Hindrance::Unhealthy))
     }
 
     /// These have yet to leave, so they are no missing replacements.
@@ -186,84 +230,26 @@ impl Guard {
         replicas.iter().filter(|task| scene.is_sick(task)).count()
     }
 
-    fn shortage(&self, scene: &Scene<'_>, service: Service<'_>) -> Obstacle {
+    pub(super) fn is_short(&self, scene: &Scene<'_>, service: Service<'_>) -> bool {
+        let sick = self.sick_on_selected(scene, service.group);
+        self.stable(scene, service.group).len() + sick < service.wanted
+    }
+
+    pub(super) fn shortage(&self, scene: &Scene<'_>, service: Service<'_>) -> Obstacle {
         self.describe_shortage(scene, service.key, service.group, service.wanted)
-    }
-
-    /// Whether a move or an earlier drain may have stopped it. No status tells a move from a
-    /// scheduler's own kill, so every kill counts on an agent that was already out of service.
-    pub(super) fn was_evicted(&self, scene: &Scene<'_>, task: &Task<'_>) -> bool {
-        let agent = &*task.agent_id;
-        if self.drained.contains(agent) {
-            return false;
-        }
-        if task.is_live() || scene.killed.contains(&task_key(task)) {
-            return scene.is_leaving(task);
-        }
-
-        // Some executors report a killed replica as finished.
-        let was_killed = matches!(task.state, TaskKilling | TaskKilled | TaskFinished)
-            || task.reason == Some(Reason::SlaveDraining);
-
-        // Another team's service that its own health check keeps killing must not hold up a drain.
-        was_killed
-            && task.condition() != Condition::Crashed
-            && scene.reading.now.time - task.updated < MEMORY_SECONDS
-            && (scene.is_leaving(task) || self.resumed.iter().any(|ids| ids.contains(agent)))
-    }
-
-    /// The services that use the selected agents, and lack their count after an eviction.
-    pub(super) fn short_after_evictions(
-        &mut self,
-        scene: &Scene<'_>,
-        state: &GetState,
-    ) -> Vec<Obstacle> {
-        let mut obstacles = Vec::new();
-        for service in scene.declared() {
-            let tasks = service.group.tasks.iter();
-            let evicted: Vec<_> = tasks.filter(|task| self.was_evicted(scene, task)).collect();
-            let selected = &self.settings.selected;
-            let remaining = service.group.live_on(selected);
-            let was_selected = evicted
-                .iter()
-                .any(|task| selected.contains(&*task.agent_id));
-            if evicted.is_empty() || remaining.is_empty() && !was_selected {
-                continue;
-            }
-
-            let sick = self.sick_on_selected(scene, service.group);
-            if self.stable(scene, service.group).len() + sick >= service.wanted {
-                continue;
-            }
-
-            if remaining.is_empty() && self.lacks_only_a_stranded_replica(scene, service, state) {
-                self.stranded.insert(service.key.describe(&scene.index));
-            } else {
-                obstacles.push(self.shortage(scene, service));
-            }
-        }
-        obstacles
-    }
-
-    /// Lets a repeated drain finish as the first one did.
-    fn lacks_only_a_stranded_replica(
-        &self,
-        scene: &Scene<'_>,
-        service: Service<'_>,
-        state: &GetState,
-    ) -> bool {
-        let stable = self.stable(scene, service.group);
-        if stable.len() + 1 != service.wanted || service.group.live().count() > stable.len() {
-            return false;
-        }
-
-        let listing = Listing::new(state);
-        let example = stable.first().and_then(|task| listing.replica(task));
-        example.is_some_and(|one| self.room(scene, state).excludes(&one.demand))
     }
 }
 
-/// What somebody else has done that makes a move unsafe.
+pub(super) fn no_room(scene: &Scene<'_>, key: &GroupKey) -> Obstacle {
+    Obstacle::new(&scene.index, key, Hindrance::NoRoom).with_remedy(MAKE_ROOM)
+}
+
+/// The broken only replica of one service must not keep a faulty agent from being drained.
+fn is_broken_single(scene: &Scene<'_>, service: Service<'_>, replicas: &[Replica<'_>]) -> bool {
+    service.is_single() && replicas.iter().any(|one| !scene.index.is_healthy(one.task))
+}
+
+/// What somebody else has done that makes it unsafe to stop a replica.
 fn interference(
     scene: &Scene<'_>,
     service: Service<'_>,
@@ -277,18 +263,4 @@ fn interference(
     }
     let is_claimed = !service.group.live_on(&scene.reading.claimed).is_empty();
     is_claimed.then_some(OTHER_DRAIN)
-}
-
-/// A service with a replica on every machine must not make each drain fail.
-fn take_room_but_for_excluded_last(room: &mut Room<'_>, replicas: &[Replica<'_>]) -> bool {
-    let Some((last, others)) = replicas.split_last() else {
-        return false;
-    };
-
-    let mut trial = room.clone();
-    let fits = trial.take(others.iter().map(|one| &one.demand)) && trial.excludes(&last.demand);
-    if fits {
-        *room = trial;
-    }
-    fits
 }

@@ -16,7 +16,7 @@ impl Scene<'_> {
 
         // An update without a spare agent stalls until this agent is back, so awaiting it would
         // be a deadlock.
-        let only_strands = matches!(verdict, Verdict::Leave { moving, .. } if moving.is_empty());
+        let only_strands = matches!(verdict, Ok(departure) if departure.moving.is_empty());
         if only_strands && update.state == UpdateState::Stalled {
             return None;
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use outcomes::drain::{Guard, Move, Settings, Step};
+use outcomes::drain::{Move, Settings, Step};
 use proto::mesos::TaskState::{TaskFailed, TaskFinished, TaskKilled};
 
 use super::{Site, ids, settings};
@@ -138,14 +138,14 @@ fn nothing_moves_until_all_other_checks_have_passed() {
 }
 
 #[test]
-fn without_room_for_all_no_move_clears_the_way_for_the_drain() {
-    for tasks in ["web@a web@a web@a", "api@a api@a web@a web@y"] {
+fn without_room_for_all_but_one_no_move_clears_the_way_for_the_drain() {
+    for tasks in ["web@a web@a web@a", "api@a api@a web@a web@a web@y"] {
         let mut site = Site::declared(tasks);
-        site.hardware.set_cpus(2.0);
+        site.hardware.set_cpus(1.0);
         assert!(matches!(site.next_step("a"), Step::Wait(_)));
     }
 
-    let mut site = Site::declared("web@a web@a");
+    let mut site = Site::declared("web@a web@a web@a");
     site.moves(0);
     site.replace("web@z");
     site.hardware.set_cpus(1.0);
@@ -179,7 +179,7 @@ fn the_room_of_undeclared_services_is_checked_after_the_last_move_too() {
 
 #[test]
 fn nothing_moves_while_one_service_does_not_fit() {
-    let mut site = Site::declared("api@a api@a api@a api@y web@a web@a web@y");
+    let mut site = Site::declared("api@a api@a api@a api@a web@a web@a web@y");
     site.hardware.set_cpus(2.0);
     site.refuses("a", "service api");
 
@@ -215,7 +215,10 @@ fn a_single_replica_that_cannot_move_is_drained_like_any_other() {
     full.has_said("no room");
     assert!(!full.is_restored_after(60.0));
 
+    // A failed update beside it does not make it one of two replicas.
     let mut faulty = Site::declared("web@a");
+    let new_version = faulty.launch("web@z");
+    faulty.update(new_version, TaskFailed);
     faulty.task(0).healthy = Some(false);
     faulty.drain("a");
     faulty.has_said("not healthy");
@@ -232,7 +235,10 @@ fn the_last_replicas_stay_without_the_means_to_kill_one() {
     site.refuses("a", "last healthy replica");
     site.has_said("teardown_frameworks");
 
-    site.guard = Guard::default();
+    site.run_with(Settings {
+        can_kill: false,
+        ..settings()
+    });
     site.refuses("a", "last healthy replica");
     site.has_said("cannot kill single tasks");
 }

@@ -36,7 +36,7 @@ fn a_drain_that_will_succeed_has_no_obstacle() {
 #[test]
 fn each_service_that_would_be_awaited_in_vain_is_named() {
     let after = |change: fn(&mut Site), cause: &str| {
-        let mut site = Site::declared("web@a web@y");
+        let mut site = Site::declared("web@a web@y web@b");
         change(&mut site);
         let obstacles = site.preview().obstacles;
         assert!(
@@ -45,8 +45,8 @@ fn each_service_that_would_be_awaited_in_vain_is_named() {
         );
     };
     after(|site| site.hardware.set_cpus(0.5), "no room");
-    after(|site| site.hardware.add_volume(), "its volume");
-    after(|site| site.want("web", 3), "2 of 3");
+    after(|site| site.hardware.add_volume(), "they have volumes");
+    after(|site| site.want("web", 4), "3 of 4");
     after(
         |site| site.task(1).healthy = Some(false),
         "fails its health check",
@@ -66,7 +66,9 @@ fn each_service_that_would_be_awaited_in_vain_is_named() {
 
     let mut undeclared = Site::checked("app@a app@y");
     undeclared.hardware.set_cpus(0.5);
-    assert!(text(&undeclared.preview().obstacles).contains("no room"));
+    let preview = undeclared.preview();
+    assert_eq!(preview.obstacles, [], "the drain kills first");
+    assert!(preview.unreplaced[0].contains("no room"));
 }
 
 #[test]

@@ -14,6 +14,8 @@ pub(super) struct Hardware {
     pub(super) task: v1::Task,
     /// The template of each task's executor.
     executor: Option<v1::ExecutorInfo>,
+    /// Whether the tasks 0 and 1, 2 and 3, and so on have executors of their own.
+    has_pairs: bool,
     spare: get_agents::Agent,
 }
 
@@ -49,6 +51,7 @@ impl Default for Hardware {
                 ..v1::Task::default()
             },
             executor: None,
+            has_pairs: false,
             spare: proto::json::from_str(spare).unwrap(),
         }
     }
@@ -86,34 +89,48 @@ impl Hardware {
         self.task.resources.push(volume);
     }
 
+    pub(super) fn group_in_pairs(&mut self) {
+        let executor = self.executor.get_or_insert_default();
+        executor.set_type(executor_info::Type::Default);
+        executor.resources = vec![scalar("cpus", 0.5)];
+        self.has_pairs = true;
+    }
+
     pub(super) fn state(&self, now: &Observation<'_>) -> GetState {
         let mut state = GetState::default();
         state.get_agents.get_or_insert_default().agents = vec![self.spare.clone()];
+        let tasks = state.get_tasks.get_or_insert_default();
+        let executors = &mut state.get_executors.get_or_insert_default().executors;
 
-        for observed in now
-            .tasks
-            .iter()
-            .filter(|task| matches!(task.state, TaskState::TaskStaging | TaskState::TaskRunning))
-        {
+        for (number, observed) in now.tasks.iter().enumerate() {
             let mut task = self.task.clone();
             task.task_id.value = observed.id.to_string();
             task.framework_id.value = observed.framework_id.to_string();
             task.agent_id.value = observed.agent_id.to_string();
+            if !matches!(
+                observed.state,
+                TaskState::TaskStaging | TaskState::TaskRunning
+            ) {
+                tasks.completed_tasks.push(task);
+                continue;
+            }
 
             if let Some(mut executor_info) = self.executor.clone() {
                 executor_info.framework_id = Some(task.framework_id.clone());
+                if self.has_pairs {
+                    executor_info.executor_id.value = (number / 2).to_string();
+                }
                 task.executor_id = Some(executor_info.executor_id.clone());
+
                 let executor = get_executors::Executor {
                     executor_info,
                     agent_id: task.agent_id.clone(),
                 };
-                state
-                    .get_executors
-                    .get_or_insert_default()
-                    .executors
-                    .push(executor);
+                if !executors.contains(&executor) {
+                    executors.push(executor);
+                }
             }
-            state.get_tasks.get_or_insert_default().tasks.push(task);
+            tasks.tasks.push(task);
         }
         state
     }
@@ -194,20 +211,4 @@ fn a_custom_executor_moves_with_its_only_task_and_needs_room_too() {
         });
         assert_eq!(moves, fits);
     }
-}
-
-#[test]
-fn a_task_in_a_group_or_with_a_volume_is_never_moved() {
-    let mut pod = Site::declared("web@a web@y");
-    pod.hardware
-        .executor
-        .get_or_insert_default()
-        .set_type(executor_info::Type::Default);
-    pod.drain("a");
-    pod.has_said("task group");
-
-    let mut database = Site::declared("db@a db@a");
-    database.hardware.add_volume();
-    database.refuses("a", "last healthy replica");
-    database.has_said("persistent volume");
 }

@@ -44,7 +44,7 @@ fn sick_replicas_leave_first_also_from_a_later_agent() {
     let mut site = Site::declared("web@a web@a web@a web@b web@y");
     site.task(2).healthy = Some(false);
     site.task(3).healthy = Some(false);
-    for number in [3, 2, 0, 1] {
+    for number in [2, 3, 0, 1] {
         site.moves(number);
         site.refuses("a", "replicas are healthy");
         site.replace("web@z");
@@ -85,7 +85,7 @@ fn nothing_is_killed_beside_a_sick_replica_that_stays_or_on_a_silent_agent() {
 
 #[test]
 fn the_drain_waits_for_room_although_a_replica_runs_elsewhere() {
-    for tasks in ["web@a web@y", "web@a web@a web@y"] {
+    for tasks in ["web@a web@b web@y", "web@a web@a web@y"] {
         let mut site = Site::declared(tasks);
         site.hardware.set_cpus(0.5);
         site.refuses("a", "no room");
@@ -101,20 +101,16 @@ fn a_service_on_every_machine_stays_one_short_and_holds_up_the_next_drain() {
     pinned.hardware.constrain("on", "b");
 
     for mut site in [Site::with_fixed_port("proxy@a proxy@b proxy@z"), pinned] {
-        let only_a = Settings {
-            selected: super::ids("a"),
-            ..settings()
-        };
+        site.select("a");
         site.drain("a");
         assert!(site.is_restored_after(0.0));
-        assert_eq!(site.guard.stranded_services().len(), 1);
-        site.refuses("b", "no replacement is under way");
+        assert_eq!(site.stranded().len(), 1);
         site.run_again(&[]);
         site.refuses("b", "no replacement is under way");
 
-        site.run_with(only_a);
+        site.select("a");
         assert!(site.is_restored_after(0.0));
-        assert_eq!(site.guard.stranded_services().len(), 1);
+        assert_eq!(site.stranded().len(), 1);
     }
 }
 
@@ -137,27 +133,15 @@ fn a_stranded_replica_needs_stable_others_but_not_the_right_to_kill() {
 #[test]
 fn a_stranded_replica_also_holds_up_replicas_that_cannot_move() {
     let mut site = Site::with_fixed_port("proxy@a proxy@b proxy@b proxy@z");
+    site.select("a");
+    site.drain("a");
+    assert!(site.is_restored_after(0.0));
+
     site.run_with(Settings {
         can_kill: false,
         ..settings()
     });
-    site.drain("a");
-    assert!(site.is_restored_after(0.0));
     site.refuses("b", "3 of 4");
-}
-
-#[test]
-fn only_one_replica_is_stranded_and_only_by_its_labels() {
-    Site::with_fixed_port("proxy@a proxy@b proxy@z").refuses("ab", "no room");
-
-    let mut full = Site::with_fixed_port("proxy@a proxy@y");
-    full.hardware.set_cpus(0.5);
-    full.refuses("a", "no room");
-
-    let mut single = Site::declared("db@a");
-    single.hardware.constrain("on", "a");
-    single.drain("a");
-    assert!(!single.is_restored_after(600.0));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use client::{KillTask, Observed};
 use libprocess::http::StatusCode;
 use outcomes::drain::{
-    AgentIds, Guard, Move, Obstacle, Reading, Settings, Step, frameworks_to_move,
+    AgentIds, Guard, Move, Obstacle, Reading, Settings, Step, Stranded, frameworks_to_move,
 };
 use proto::mesos::v1::master::response::GetState;
 use tokio::time::{Instant, sleep, timeout};
@@ -66,6 +66,7 @@ pub async fn settings(
         can_kill: response.status != StatusCode::NOT_FOUND,
         denied: BTreeSet::new(),
         max_grace_period: command.max_grace_period,
+        mark_gone: command.mark_gone,
     };
 
     if settings.can_kill {
@@ -123,7 +124,7 @@ impl Health {
         }
     }
 
-    pub fn stranded_services(&self) -> &BTreeSet<String> {
+    pub fn stranded_services(&self) -> impl Iterator<Item = &Stranded> {
         self.guard.stranded_services()
     }
 

@@ -1,5 +1,6 @@
 //! Tells the operator what `--wait-healthy` is waiting for.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use outcomes::drain::{NO_REPLACEMENT, Obstacle};
@@ -67,6 +68,11 @@ impl Obstacles {
                  see 'mesos explain offers FRAMEWORK'",
             );
         }
+
+        let remedies: BTreeSet<_> = named.iter().filter_map(|line| line.remedy).collect();
+        for remedy in remedies {
+            failure = failure.and(remedy);
+        }
         failure
             .and(&advice(named))
             .and("Deactivated agents get no tasks until 'mesos agent undrain'")
@@ -77,7 +83,9 @@ impl Obstacles {
 fn advice(obstacles: &[Obstacle]) -> String {
     let mut options = Vec::new();
     for id in obstacles.iter().filter_map(|one| one.ignore.as_deref()) {
-        let option = format!("--ignore {}", shell_word(id));
+        // A separate word that starts with a hyphen would be read as another option.
+        let separator = if id.starts_with('-') { '=' } else { ' ' };
+        let option = format!("--ignore{separator}{}", shell_word(id));
         if !options.contains(&option) {
             options.push(option);
         }
@@ -88,7 +96,7 @@ fn advice(obstacles: &[Obstacle]) -> String {
         return advice.to_owned();
     }
     escaped(&format!(
-        "{advice}. If that work may stop, add {}",
+        "{advice}. If that work may stop completely, add {}",
         options.join(" ")
     ))
 }
@@ -109,11 +117,12 @@ mod tests {
 
     #[test]
     fn the_advice_can_be_pasted_into_a_shell() {
-        let obstacles = ["web@f-1", "web@f-1", "Bob's $(job)@f-2"].map(|id| Obstacle {
-            text: String::new(),
+        let ids = ["web@f-1", "web@f-1", "Bob's $(job)@f-2", "-x@f-3"];
+        let obstacles = ids.map(|id| Obstacle {
             ignore: Some(id.to_owned()),
+            ..Obstacle::from(String::new())
         });
-        let options = r"add --ignore web@f-1 --ignore 'Bob'\''s $(job)@f-2'";
+        let options = r"add --ignore web@f-1 --ignore 'Bob'\''s $(job)@f-2' --ignore=-x@f-3";
         assert!(advice(&obstacles).ends_with(options));
     }
 }

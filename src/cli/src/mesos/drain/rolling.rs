@@ -8,7 +8,7 @@ use tokio::time::{Instant, timeout};
 
 use super::batch::{DRAINING, Results, wait_until_fewer};
 use super::health::Health;
-use super::warnings::{describe_stranded, ids};
+use super::warnings::ids;
 use super::{Drain, state_of};
 use crate::mesos::client::Write;
 use crate::mesos::cluster::Cluster;
@@ -52,9 +52,9 @@ pub async fn drain(
 }
 
 fn report_success(health: &Health, agents: usize) {
-    let stranded = health.stranded_services();
-    for service in stranded {
-        note(&escaped(&format!("Note: {}", describe_stranded(service))));
+    let stranded = Vec::from_iter(health.stranded_services());
+    for service in &stranded {
+        note(&escaped(&format!("Note: {service}")));
     }
 
     let other = if stranded.is_empty() { "" } else { "other " };

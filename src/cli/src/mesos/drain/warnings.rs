@@ -65,6 +65,9 @@ pub async fn guarded(
     };
 
     outages.retain(|outage| outage.replicas == 1 || !preview.movable.contains(&outage.service));
+    for down in preview.stranded.iter().filter(|one| one.is_down) {
+        outages.retain(|outage| outage.service != down.service);
+    }
     let jobs = ended_jobs(snapshot, &settings.selected, |task| {
         settings.ignored.iter().any(|name| has_name(task, name))
     });
@@ -78,12 +81,8 @@ pub async fn guarded(
 
     // Only these are exempt from the rule for declared services, so none of them is left out.
     warnings.extend(preview.not_moving);
-    warnings.extend(
-        preview
-            .stranded
-            .iter()
-            .map(|service| describe_stranded(service)),
-    );
+    warnings.extend(preview.stranded.iter().map(ToString::to_string));
+    warnings.extend(shortened(preview.unreplaced));
 
     let waits = preview.obstacles.iter();
     let waits = waits.map(|obstacle| format!("the drain would wait for {}", obstacle.text));
@@ -105,13 +104,6 @@ pub async fn guarded(
             .filter_map(|name| check_ignored(snapshot, name)),
     );
     Ok(warnings)
-}
-
-pub fn describe_stranded(service: &str) -> String {
-    format!(
-        "{service} stays one replica short while its agent is out of service, \
-         because its fixed port or --on excludes every other agent"
-    )
 }
 
 fn unchecked(services: &[String], settings: &Settings) -> Vec<String> {

@@ -3,16 +3,19 @@
 //! `RUN_FIRST_SEED` the first.
 //!
 //! Each seed checks that a drain kills no job, leaves no service two replicas short, and finishes
-//! once the faults are over. So must every update.
+//! once the faults are over. So must every update. The services have fixed ports, volumes, task
+//! groups or `--on`, and the drain selects the one or two agents of a rack.
 
 mod cluster;
 mod operator;
 mod team;
 mod views;
 
+use outcomes::drain::Pin;
+
 use self::cluster::{AgentState, Cluster};
 use self::operator::Operator;
-use self::team::{BROKEN, Team};
+use self::team::{BROKEN, Shape, Team};
 
 /// After the last fault, everything must finish within this time.
 const PATIENCE_SECONDS: u64 = 1500;
@@ -21,10 +24,12 @@ struct World {
     cluster: Cluster,
     teams: Vec<Team>,
     operator: Operator,
+    /// Two replicas of a service have their volumes in the rack, so the drain need not finish.
+    is_blocked: bool,
 }
 
 impl World {
-    /// Two teams have a service `web`. In half of the clusters, a third has a fixed port.
+    /// Two teams have a service `web`. Most clusters also have services that cannot move.
     fn new(seed: u64) -> Self {
         let mut cluster = Cluster::new(seed);
         let agents = 2 + cluster.below(3);
@@ -34,35 +39,26 @@ impl World {
             1
         };
 
-        let mut services = Vec::new();
-        if cluster.below(2) == 0 {
-            // With more, two replicas would have nowhere to go, and the drain must not finish.
-            let wanted = agents + 1 - selected - cluster.below(2);
-            services.push(("--name proxy --port 80", wanted, "v1"));
-        }
-        services.push(("--name web", 2 + cluster.below(4), "v1"));
-        let program = if cluster.below(5) == 0 { BROKEN } else { "v1" };
-        services.push(("--name web", 1 + cluster.below(3), program));
-
-        let replicas: usize = services.iter().map(|(_, wanted, _)| wanted).sum();
-        for _ in 0..agents {
-            let spare = cluster.below(4);
-            cluster.add_agent(replicas.div_ceil(agents) + spare);
+        let first_volume = cluster.below(selected);
+        let services = choose_services(&mut cluster, agents, selected, first_volume);
+        let replicas: usize = services.iter().map(|(_, wanted, ..)| wanted).sum();
+        let is_tight = cluster.below(3) == 0;
+        for agent in 0..agents {
+            let spare = if is_tight { 0 } else { cluster.below(4) };
+            let rack = if agent < selected { "r1" } else { "r2" };
+            cluster.add_agent(replicas.div_ceil(agents) + spare, rack);
         }
 
         let mut world = Self {
             cluster,
             teams: Vec::new(),
             operator: Operator::new(selected),
+            is_blocked: false,
         };
-        for (options, wanted, program) in services {
-            let team = Team::new(
-                &mut world.cluster,
-                world.teams.len(),
-                options,
-                wanted,
-                program,
-            );
+        for (options, wanted, program, shape) in services {
+            let number = world.teams.len();
+            let team = Team::new(&mut world.cluster, number, options, wanted, program, shape);
+            world.is_blocked |= matches!(shape, Shape::Volumes { first } if first + 1 < selected);
             world.teams.push(team);
             world.run(40);
         }
@@ -114,6 +110,35 @@ impl World {
     }
 }
 
+/// The options, count, program and shape of each service.
+fn choose_services(
+    cluster: &mut Cluster,
+    agents: usize,
+    selected: usize,
+    first: usize,
+) -> Vec<(&'static str, usize, &'static str, Shape)> {
+    let mut services = Vec::new();
+    if cluster.below(2) == 0 {
+        // With more, two replicas would have nowhere to go, and the drain must not finish.
+        let wanted = agents + 1 - selected - cluster.below(2);
+        services.push(("--name proxy --port 80", wanted, "v1", Shape::Plain));
+    }
+    if cluster.below(2) == 0 {
+        services.push(("--name db", agents - first, "v1", Shape::Volumes { first }));
+    }
+    match cluster.below(4) {
+        0 => services.push(("--name cache --on 0", 1, "v1", Shape::Plain)),
+        1 => services.push(("--name cache --on rack:r1", 1, "v1", Shape::Plain)),
+        _ => {}
+    }
+
+    let shape = [Shape::Plain, Shape::Group][cluster.below(2)];
+    services.push(("--name web", 2 + cluster.below(4), "v1", shape));
+    let program = if cluster.below(5) == 0 { BROKEN } else { "v1" };
+    services.push(("--name web", 1 + cluster.below(3), program, Shape::Plain));
+    services
+}
+
 fn setting(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |value| value.parse().unwrap())
 }
@@ -122,7 +147,7 @@ fn setting(name: &str, default: u64) -> u64 {
 fn no_service_is_two_replicas_short_and_drains_and_updates_finish() {
     let first = setting("RUN_FIRST_SEED", 0);
     let seeds = setting("RUN_SEEDS", 30);
-    let (mut moves, mut stranded) = (0, 0);
+    let (mut moves, mut group_moves, mut pins) = (0, 0, Vec::new());
 
     for seed in first..first + seeds {
         let mut world = World::new(seed);
@@ -140,15 +165,20 @@ fn no_service_is_two_replicas_short_and_drains_and_updates_finish() {
         for agent in &mut world.cluster.agents[world.operator.selected..] {
             agent.cpus += 12;
         }
-        world.settle("the end of the drain", |world| {
-            world.operator.has_finished()
-        });
-        let selected = &world.cluster.agents[..world.operator.selected];
-        assert!(
-            selected
-                .iter()
-                .all(|agent| agent.state == AgentState::Draining)
-        );
+        if world.is_blocked {
+            world.run(300);
+            world.operator.give_up();
+        } else {
+            world.settle("the end of the drain", |world| {
+                world.operator.has_finished()
+            });
+            let selected = &world.cluster.agents[..world.operator.selected];
+            assert!(
+                selected
+                    .iter()
+                    .all(|agent| agent.state == AgentState::Draining)
+            );
+        }
 
         for agent in &mut world.cluster.agents {
             agent.state = AgentState::Active;
@@ -162,10 +192,14 @@ fn no_service_is_two_replicas_short_and_drains_and_updates_finish() {
         });
 
         moves += world.operator.moves;
-        stranded += world.operator.stranded;
+        group_moves += world.operator.group_moves;
+        pins.append(&mut world.operator.pins);
     }
+
+    let all_pins = [Pin::Volume, Pin::Labels, Pin::Room];
+    let stranded = all_pins.map(|pin| pins.iter().filter(|one| **one == pin).count());
     assert!(
-        moves > seeds && stranded > 0,
-        "the model hardly tests the drain"
+        moves > seeds && group_moves > 0 && !stranded.contains(&0),
+        "the model hardly tests the drain: {moves} moves, {group_moves} of groups, {stranded:?}"
     );
 }

@@ -17,6 +17,7 @@ pub enum AgentState {
 
 pub struct Agent {
     pub cpus: usize,
+    pub rack: &'static str,
     pub state: AgentState,
 }
 
@@ -118,10 +119,10 @@ impl Cluster {
         );
     }
 
-    pub fn add_agent(&mut self, cpus: usize) {
+    pub fn add_agent(&mut self, cpus: usize, rack: &'static str) {
         self.log(&format!("agent {} has {cpus} CPUs", self.agents.len()));
         let state = AgentState::Active;
-        self.agents.push(Agent { cpus, state });
+        self.agents.push(Agent { cpus, rack, state });
     }
 
     pub fn has_leader(&self) -> bool {

@@ -1,6 +1,6 @@
 //! Drives a drain's guard in the order of `drain::rolling`, and repeats the command when it stops.
 
-use outcomes::drain::{AgentIds, Guard, Obstacle, Settings, Step};
+use outcomes::drain::{AgentIds, Guard, Obstacle, Pin, Settings, Step};
 use proto::mesos::v1::master::response::GetState;
 
 use super::cluster::{AgentState, Cluster};
@@ -27,7 +27,9 @@ pub struct Operator {
     pub selected: usize,
     pub obstacles: Vec<Obstacle>,
     pub moves: u64,
-    pub stranded: usize,
+    pub group_moves: u64,
+    /// What held the replicas that the drain has stranded.
+    pub pins: Vec<Pin>,
     guard: Guard,
     stage: Stage,
     has_deactivated: bool,
@@ -41,7 +43,8 @@ impl Operator {
             selected,
             obstacles: Vec::new(),
             moves: 0,
-            stranded: 0,
+            group_moves: 0,
+            pins: Vec::new(),
             guard: Guard::default(),
             stage: Stage::NotStarted,
             has_deactivated: false,
@@ -59,6 +62,10 @@ impl Operator {
         if self.stage != Stage::NotStarted {
             self.start();
         }
+    }
+
+    pub fn give_up(&mut self) {
+        self.stage = Stage::NotStarted;
     }
 
     pub fn has_finished(&self) -> bool {
@@ -108,13 +115,13 @@ impl Operator {
 
         let reading = views::reading(cluster, teams, self.started);
         let is_needed = self.guard.needs_state(&reading, &AgentIds::new());
-        self.obstacles = self.guard.missing(&reading, &state_if(is_needed, cluster));
+        let state = state_if(is_needed, cluster, teams);
+        self.obstacles = self.guard.missing(&reading, &state);
         if !self.obstacles.is_empty() {
             return;
         }
 
         if next.is_none() {
-            self.stranded = self.guard.stranded_services().len();
             self.enter(cluster, Stage::Finished);
         } else if self.has_deactivated {
             self.enter(cluster, Stage::Moving);
@@ -151,7 +158,7 @@ impl Operator {
 
         match self
             .guard
-            .next_step(&reading, &agents, &state_if(is_needed, cluster))
+            .next_step(&reading, &agents, &state_if(is_needed, cluster, teams))
         {
             Step::Wait(obstacles) => {
                 self.obstacles = obstacles;
@@ -160,6 +167,7 @@ impl Operator {
             Step::Move(replica) => {
                 self.guard.record_move(&reading, &replica);
                 self.moves += 1;
+                self.group_moves += u64::from(!replica.companions.is_empty());
                 cluster.log(&format!("the drain moves {}", replica.task_id));
                 cluster.kill(&replica.task_id);
             }
@@ -167,6 +175,8 @@ impl Operator {
                 let has_job = cluster.alive_on(agent).any(|one| one.team.is_none());
                 cluster.require(!has_job, || "the drain kills a job".to_owned());
                 cluster.drain(agent);
+                self.pins
+                    .extend(self.guard.stranded_services().map(|one| one.pin));
             }
         }
         self.enter(cluster, Stage::Replacing);
@@ -183,9 +193,9 @@ impl Operator {
     }
 }
 
-fn state_if(is_needed: bool, cluster: &Cluster) -> GetState {
+fn state_if(is_needed: bool, cluster: &Cluster, teams: &[Team]) -> GetState {
     if is_needed {
-        views::state(cluster)
+        views::state(cluster, teams)
     } else {
         GetState::default()
     }

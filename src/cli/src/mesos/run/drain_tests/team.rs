@@ -18,7 +18,20 @@ use crate::mesos::run::template::{Template, port_of};
 /// A program that exits before it becomes healthy.
 pub const BROKEN: &str = "broken";
 
+/// What other frameworks add to a replica. The model adds it to those of `mesos run`.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Shape {
+    Plain,
+    /// Each replica is a task group, with a sidecar that declares nothing and has no health check.
+    Group,
+    /// The agent `first` and each later one has the volume of one replica.
+    Volumes {
+        first: usize,
+    },
+}
+
 pub struct Team {
+    pub shape: Shape,
     pub number: usize,
     pub wanted: usize,
     options: String,
@@ -60,6 +73,7 @@ impl Team {
         options: &str,
         wanted: usize,
         program: &str,
+        shape: Shape,
     ) -> Self {
         let options = format!("{options} --replicas {wanted} --cpus 1 --health-cmd true --update");
         cluster.log(&format!("team {number} runs {options}"));
@@ -67,6 +81,7 @@ impl Team {
         let seed = cluster.below(usize::MAX) as u64;
 
         Self {
+            shape,
             number,
             wanted,
             options,
@@ -153,7 +168,8 @@ impl Team {
     }
 
     pub fn update(&mut self, cluster: &mut Cluster, is_broken: bool) {
-        if self.working_program.is_none() {
+        // `mesos run` would start a new replica beside the old one, which holds the volume.
+        if self.working_program.is_none() || matches!(self.shape, Shape::Volumes { .. }) {
             return;
         }
         if is_broken {
@@ -250,10 +266,23 @@ impl Team {
         if self.wants_offers
             && cluster.agents[agent].state == AgentState::Active
             && !self.filters.contains(&agent.to_string())
+            && self.can_use(cluster, agent)
         {
-            let offers = vec![views::offer(cluster, agent)];
+            let mut offer = views::offer(cluster, agent);
+            if matches!(self.shape, Shape::Volumes { .. }) {
+                // A volume serves one replica.
+                offer.resources[0] = views::scalar("cpus", cluster.free_cpus(agent).min(1));
+            }
+            let offers = vec![offer];
             self.feed(cluster, Input::Event(Event::Offers(offers)));
         }
+    }
+
+    fn can_use(&self, cluster: &Cluster, agent: usize) -> bool {
+        let Shape::Volumes { first } = self.shape else {
+            return true;
+        };
+        agent >= first && self.replicas(cluster).all(|one| one.agent != agent)
     }
 
     fn feed(&mut self, cluster: &mut Cluster, input: Input) {

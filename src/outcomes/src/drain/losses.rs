@@ -1,0 +1,75 @@
+//! Which ended replicas of a service have no successor.
+//!
+//! Inferences, and what a wrong one costs:
+//!
+//! * Each launch replaces one replica that had ended by then: preferably one on its own agent,
+//!   and of those the latest. A wrong match names the wrong task, or adds a wait.
+//! * A service that declares no count still wants a replica that crashed or was lost with its agent
+//!   in the last 24 hours. If it was scaled down instead, the command waits in vain before it stops
+//!   a replica with a volume, and names `--ignore`.
+
+use super::groups::{Group, GroupKey};
+use super::{Guard, MEMORY_SECONDS, Obstacle, Scene};
+use crate::{Condition, Task};
+
+pub(super) const RESTORE: &str = "To keep a service up, first bring its missing replica back: \
+    undrain or repair its agent, and see 'mesos service show NAME'";
+
+impl<'a> Group<'a> {
+    /// The ended tasks that neither a task in `serving` nor another ended task has replaced. The
+    /// latest is first.
+    pub(super) fn unreplaced(&self, serving: &[&'a Task<'a>]) -> Vec<&'a Task<'a>> {
+        let mut ended = self.tasks.clone();
+        ended.retain(|task| !task.is_live());
+        ended.sort_by(|a, b| b.updated.total_cmp(&a.updated));
+
+        let mut launches = [&ended, serving].concat();
+        launches.sort_by(|a, b| a.started.total_cmp(&b.started));
+        for launch in launches {
+            let is_earlier =
+                |task: &&Task<'_>| task.updated <= launch.started && !std::ptr::eq(*task, launch);
+            let on_same_agent = ended
+                .iter()
+                .position(|task| is_earlier(task) && task.agent_id == launch.agent_id);
+            if let Some(replaced) = on_same_agent.or_else(|| ended.iter().position(is_earlier)) {
+                ended.remove(replaced);
+            }
+        }
+        ended
+    }
+}
+
+impl Guard {
+    /// Why a service without a count cannot spare a healthy replica with a volume. Such a replica
+    /// stays down, so a database that already lacks one would lose its majority.
+    pub(super) fn earlier_loss<'a>(
+        &self,
+        scene: &Scene<'a>,
+        key: &GroupKey,
+        group: &Group<'a>,
+    ) -> Option<Obstacle> {
+        let index = &scene.index;
+        let now = index.now.time;
+        let leaving = scene.remaining_on(group, &self.settings.selected);
+        if !group.is_listed
+            || group.wanted.is_some()
+            || group.longest_job_seconds(now).is_some()
+            || !leaving.iter().any(|task| index.is_healthy(task))
+        {
+            return None;
+        }
+
+        let stable = self.stable(scene, group);
+        let lost = group.unreplaced(&stable).into_iter().find(|task| {
+            matches!(task.condition(), Condition::Crashed | Condition::Displaced)
+                && now - task.updated < MEMORY_SECONDS
+        });
+        let task = lost?;
+        let cause = format!(
+            "{} ended with {}, and has no stable replacement",
+            index.locate(task),
+            task.ending()
+        );
+        Some(Obstacle::new(index, key, cause).with_remedy(RESTORE))
+    }
+}
