@@ -302,7 +302,8 @@ impl Master {
         }
         self.allocator.update_agent(&id, told.options, Some(total));
         let launches_may_arrive = same_version && agent.pid == from;
-        let is_newer = back.report.zip(agent.report).is_some_and(|(new, old)| may_follow(new, old));
+        let numbers = back.report.zip(agent.report);
+        let may_be_newer = numbers.is_none_or(|(new, old)| may_follow(new, old));
         let report = Report {
             agent: &agent,
             tasks: &back.tasks,
@@ -310,7 +311,7 @@ impl Master {
             arrived: back.arrived,
             was_connected,
             launches_may_arrive,
-            is_newer,
+            may_be_newer,
         };
         self.reconcile_known_agent(&report);
         self.reconnect_agent(&id);

@@ -24,8 +24,8 @@ pub(crate) struct Report<'a> {
     pub(crate) was_connected: bool,
     /// The agent would still accept launches that were sent before the report.
     pub(crate) launches_may_arrive: bool,
-    /// Its number shows that it is not older than the report before it.
-    pub(crate) is_newer: bool,
+    /// False if its number shows that it is not newer than the report before it.
+    pub(crate) may_be_newer: bool,
 }
 
 impl Report<'_> {
@@ -152,7 +152,9 @@ impl Launches {
             && !framework.tasks.contains_key(&task.id)
             && !self.is_stray(agent, key_of(task))
         {
+            // A report without a number may be the older one, and then the task may have ended.
             decisions.push(Decision::ListTask(task.clone()));
+            decisions.push(Decision::Ask(key_of(task)));
         } else if report.was_connected {
             // The report may be an old one, and no update may follow to end a new entry.
             decisions.extend(self.kill_stray(task));
@@ -161,11 +163,11 @@ impl Launches {
         }
     }
 
-    /// A new leader can readmit an agent with a delayed report. The agent confirms only the answer
-    /// to a current one, whose further tasks this leader has not given up.
+    /// A new leader can readmit an agent with a delayed report. This leader has not given up the
+    /// further tasks of a report that arrives before the agent's confirmation.
     fn completes_recovery(&self, report: &Report<'_>) -> bool {
         let record = self.agents.get(&report.agent.id);
-        report.is_newer
+        report.may_be_newer
             && record.is_some_and(|own| own.is_recovered && own.unconfirmed_since.is_some())
     }
 
