@@ -99,10 +99,14 @@ impl Agent {
     ) -> bool {
         let framework = FrameworkId::from(&update.framework_id);
         let task = TaskId::from(&update.status.task_id);
-        let executor = self.executor_of_task(&framework, &task);
+
+        // The new task need not run in the executor of the earlier one.
+        let repeats_completed_task = self.has_task(&framework, &task)
+            && self
+                .sender_of(update)
+                .is_some_and(|sender| is_of_completed_task(&sender, update));
         let is_earlier = *source != UpdateSource::Agent
-            && (self.has_pending(&framework, &task)
-                || executor.is_some_and(|executor| is_of_completed_task(&executor, update)));
+            && (self.has_pending(&framework, &task) || repeats_completed_task);
         if is_earlier {
             let state = update.status.state().as_str_name();
             warning!(

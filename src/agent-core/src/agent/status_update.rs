@@ -473,13 +473,23 @@ impl Agent {
                 };
                 self.send(pid, message);
             }
-            UpdateSource::Http => match self.executor_of_task(&framework, &task) {
+            UpdateSource::Http => match self.sender_of(update) {
                 Some(executor) => {
                     self.send_to_executor(&executor, ToExecutor::Acknowledged { task: task.to_proto(), uuid });
                 }
                 None => self.warn("Ignoring sending acknowledgement for status update of unknown executor"),
             },
         }
+    }
+
+    /// The executor that an update names, or else the one that has its task.
+    pub(super) fn sender_of(&self, update: &StatusUpdate) -> Option<Arc<Executor>> {
+        let framework = FrameworkId::from(&update.framework_id);
+        let named = update.executor_id.as_ref().map(ExecutorId::from);
+
+        named
+            .and_then(|id| self.executor(&framework, &id))
+            .or_else(|| self.executor_of_task(&framework, &TaskId::from(&update.status.task_id)))
     }
 
     /// Sends an update to the master, with what the task has become meanwhile.
