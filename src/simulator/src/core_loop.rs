@@ -13,7 +13,7 @@ use crate::causes::Subject;
 use crate::harm::note_listed_ids;
 use crate::hooks::HookHistory;
 use crate::network::{address, node_of};
-use crate::orders::Order;
+use crate::orders::{Order, refused_teardown};
 use crate::random::hash;
 use crate::world::{EPOCH, MICROSECOND, MILLISECOND, Node, SECOND, World};
 use crate::{Tracing, checks, sharing};
@@ -240,6 +240,8 @@ impl World {
                         {
                             disconnected.push(agent);
                         }
+                        self.refused_teardowns
+                            .extend(refused_teardown(core, &event));
                         let order = Order::of(core, &event, began);
                         if let Err(broken) = host.hooks.take(core, now, event, &mut self.counts) {
                             checked = Err(broken);

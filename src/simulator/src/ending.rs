@@ -247,32 +247,23 @@ impl World {
     fn tear_down_all(&mut self) -> Check {
         // A driver exits right after its TEARDOWN. A message that is still on its way to it would break the master's link first.
         self.run_for(self.latency);
-        let mut drivers = Vec::new();
+        self.refused_teardowns.clear();
         for node in self.live_frameworks() {
-            let framework = self.framework(node);
-            if matches!(framework.scheduler, Scheduler::Driver { .. }) {
-                drivers.push(framework.id().to_owned());
-            }
             self.tear_down(node);
         }
 
         self.eventually(|world| {
-            drivers.retain(|id| !world.repeat_overtaken_teardown(id));
+            world.repeat_refused_teardowns();
             world.nothing_is_left()
         })
     }
 
     /// An agent's retry can still break that link first. The master then refuses the TEARDOWN, as
-    /// in 1.11.0, and the operator must repeat it. Returns whether that was necessary.
-    fn repeat_overtaken_teardown(&mut self, id: &str) -> bool {
-        let is_disconnected = self.leader_state().is_ok_and(|state| {
-            let known = state.frameworks.get(id);
-            known.is_some_and(|known| !known.connected())
-        });
-        if is_disconnected {
+    /// in 1.11.0, and the operator must repeat it. A call that never arrived is not repeated.
+    fn repeat_refused_teardowns(&mut self) {
+        for id in std::mem::take(&mut self.refused_teardowns) {
             self.operate(Words::new(&format!("teardown {id}")), None);
         }
-        is_disconnected
     }
 
     /// The next leader's recovery checks the last registry writes. Nothing else needs to run for that.

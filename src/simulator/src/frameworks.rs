@@ -471,7 +471,9 @@ impl World {
     pub fn tear_down(&mut self, node: Node) {
         let teardown = Subject::Teardown(self.framework(node).id().to_owned());
         self.add_cause(teardown, self.now);
-        self.call(node, of_type(call::Type::Teardown));
+        if !self.cluster.has("teardowns-are-lost") {
+            self.call(node, of_type(call::Type::Teardown));
+        }
         self.framework(node).gone = true;
         self.stop(node, 0, false);
     }

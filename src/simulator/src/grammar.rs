@@ -8,7 +8,7 @@ const FORMS: &[(&str, &str, &str)] = &[
     (
         "cluster",
         "",
-        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE cleanup=N recovery=N cost=N hooks=N agent-hooks adaptive contest gc recontend empty-log auth backoff anonymous successors-inherit-links exits-are-repeated shutdowns-reach-successors pings-wait-for-core kills-are-not-recorded recovery-awaits-cleanup launches-ignore-orphans launches-ignore-holders kills-are-forgotten executors-are-not-adopted",
+        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE cleanup=N recovery=N cost=N hooks=N agent-hooks adaptive contest gc recontend empty-log auth backoff anonymous successors-inherit-links exits-are-repeated shutdowns-reach-successors pings-wait-for-core kills-are-not-recorded recovery-awaits-cleanup launches-ignore-orphans launches-ignore-holders kills-are-forgotten executors-are-not-adopted teardowns-are-lost",
     ),
     (
         "framework",

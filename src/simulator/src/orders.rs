@@ -103,6 +103,15 @@ impl Order {
     }
 }
 
+/// The framework, if the master will refuse this TEARDOWN because it has seen the driver's exit.
+/// Call it before the master takes the event.
+pub fn refused_teardown(master: &Master, event: &Event) -> Option<FrameworkId> {
+    let (id, kind) = caller(master, event)?;
+    let is_connected = master.state().frameworks.get(&id)?.connected();
+
+    (kind == call::Type::Teardown && !is_connected).then_some(id)
+}
+
 impl World {
     pub fn record_order(&mut self, mut order: Order) {
         let must_exit = |container: &Container| match order.target {

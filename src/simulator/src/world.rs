@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use master_core::ids::FrameworkId;
+
 use crate::agents::AgentHost;
 use crate::authentication::Attempts;
 use crate::causes::Cause;
@@ -115,6 +117,7 @@ pub struct World {
     pub markings: Vec<Marking>,
     pub launches: Vec<Launch>,
     pub orders: Vec<Order>,
+    pub refused_teardowns: Vec<FrameworkId>,
     pub forgotten_executors: Vec<ForgottenExecutor>,
     pub violation: Option<Violation>,
     pub counts: BTreeMap<&'static str, u64>,
@@ -158,6 +161,7 @@ impl World {
             markings: Vec::new(),
             launches: Vec::new(),
             orders: Vec::new(),
+            refused_teardowns: Vec::new(),
             forgotten_executors: Vec::new(),
             violation: None,
             counts: BTreeMap::new(),

@@ -231,3 +231,14 @@ fn the_exit_of_a_rebooted_process_precedes_the_registration_of_its_successor() {
         assert_eq!(outcome.counts["exit before a registration"], 1, "{peer}");
     }
 }
+
+#[test]
+fn a_driver_that_loses_its_teardown_is_noticed() {
+    let service = SERVICE.replace("role=a", "role=a failover=3600");
+    passing(&format!("cluster seed=1 agents=1\n{service}"));
+
+    let defective = format!("cluster seed=1 agents=1 teardowns-are-lost\n{service}");
+    let outcome = run(&defective.parse().expect("a scenario"), Tracing::Summary);
+    let violation = outcome.violation.expect("the framework's task still runs");
+    assert!(violation.invariant.contains("left"), "{violation:?}");
+}
