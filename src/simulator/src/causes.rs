@@ -75,7 +75,7 @@ pub struct Cause {
     /// When a fault itself ends. Its consequences last `until` later.
     pub end: u64,
     pub until: u64,
-    /// How long masters were busy while it was in effect.
+    /// How long leaders were busy while it was in effect.
     pub delayed: u64,
 }
 
@@ -112,10 +112,15 @@ impl World {
 
     /// A master has been busy, or has held calls, from `began` until now. The consequences of a cause come that much later.
     /// A deadline that a fault has started is also extended by twice that time.
-    pub fn allow_for_delay(&mut self, began: u64) {
+    pub fn allow_for_delay(&mut self, master: usize, began: u64) {
         let delay = self.now - began;
+        let is_leader = self.zookeeper.leader() == Some(master);
         for cause in self.causes.iter_mut().filter(|cause| cause.until >= began) {
-            cause.delayed += delay;
+            // A deposed master does not slow its successor's failover.
+            if is_leader {
+                cause.delayed += delay;
+            }
+
             let more = match cause.subject {
                 Subject::Masters | Subject::Agent(_) | Subject::Scheduler(_) | Subject::Loss(_) => {
                     3 * delay

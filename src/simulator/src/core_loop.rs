@@ -287,7 +287,7 @@ impl World {
     fn end_batch(&mut self, master: usize, output: Output) {
         let (node, took) = (Node::Master(master), self.now - output.began);
         if took > MILLISECOND {
-            self.allow_for_delay(output.began);
+            self.allow_for_delay(master, output.began);
         }
         if took > SECOND {
             self.count("slow batch");

@@ -206,7 +206,7 @@ impl World {
             }
             if outlet.outbox.holds_calls(Instant(world.now)) {
                 world.count("calls held for a slow reader");
-                world.allow_for_delay(began);
+                world.allow_for_delay(master, began);
             }
             world.drain(master, &to);
             world.run_core(master);
