@@ -1,7 +1,9 @@
 """The guide to tasks and services runs as written, and prints what it shows."""
 
 import contextlib
+import os
 import shlex
+import signal
 
 import pytest
 
@@ -10,16 +12,18 @@ from harness.cli import Mesos
 from harness.cluster import Cluster, start_master
 from harness.linux_agent import linux_agent
 from harness.long import long
-from harness.procedures import printed
+from harness.procedures import blocks, printed
 from harness.scripted_registry import Registry, layer, programs
-from harness.shown_output import steps, without_run_progress
+from harness.shown_output import step, steps, without_run_progress
+from suites.tools.support.load_balancer import LoadBalancer, needs_haproxy
 
 pytestmark = [
     pytest.mark.needs("mesos", *Cluster.HELPERS),
     pytest.mark.ours_only("the guide shows our agents' messages"),
     pytest.mark.skipif(bool(cgroups.why_not()), reason=str(cgroups.why_not())),
 ]
-TOLERANCE = {"varying": [r"node\d"], "optional": ["^Waiting for"]}
+GUIDE = "guides/services.md"
+TOLERANCE = {"varying": [r"node\d", r"(?<=\[)\d+(?=])"], "optional": ["^Waiting for"]}
 
 
 @pytest.fixture
@@ -47,15 +51,56 @@ def mesos(daemons, registry, tmp_path):
         yield Mesos(tmp_path, master.address)
 
 
+def with_local_files(script, registry):
+    return script.replace("https://files.example.com", f"http://{registry.address}")
+
+
+def start(mesos, script):
+    return mesos.running(*shlex.split(script.replace("\\\n", ""))[1:])
+
+
 @long
+@needs_haproxy
 def test_each_step_prints_what_the_guide_shows(mesos, registry):
-    with contextlib.ExitStack() as service:
-        for step in steps("guides/services.md"):
-            script = step.script.replace("https://files.example.com", f"http://{registry.address}")
+    with contextlib.ExitStack() as service, LoadBalancer(mesos, "web") as balancer:
+        for one in steps(GUIDE):
+            script = with_local_files(one.script, registry)
+            if one.label in ("proxy-install", "deploy"):
+                continue
+
             if "--replicas" in script:
                 service.close()
-                line = script.replace("\\\n", "")
-                _, wait = service.enter_context(mesos.running(*shlex.split(line)[1:]))
-                step.check(lambda wait=wait: wait(""), **TOLERANCE)
-            else:
-                step.check(without_run_progress(printed(mesos, script)), **TOLERANCE)
+                _, wait = service.enter_context(start(mesos, script))
+                one.check(lambda wait=wait: wait(""), **TOLERANCE)
+                continue
+
+            if one.label == "proxy-check":
+                balancer.wait_for_servers(2)
+                script = script.replace("localhost:8080", balancer.address)
+            one.check(without_run_progress(printed(mesos, script)), **TOLERANCE)
+
+
+@long
+def test_the_deployment_script_succeeds_only_if_its_own_process_runs(mesos, tmp_path):
+    script = f"cd {tmp_path}; trap 'echo $! >pid' EXIT\n{step(GUIDE, 'deploy').script}"
+    with start(mesos, step(GUIDE, "start").script) as (_, sees):
+        sees("2/2 healthy")
+        printed(mesos, script, status=1)
+        assert "already running" in (tmp_path / "web.log").read_text()
+
+    try:
+        printed(mesos, script)
+        assert "Update complete" in (tmp_path / "web.log").read_text()
+    finally:
+        os.kill(int((tmp_path / "pid").read_text()), signal.SIGKILL)
+
+
+@long
+def test_the_line_for_cron_runs_the_job(mesos, registry, tmp_path):
+    (line,) = blocks(GUIDE, "crontab")
+    command = with_local_files(line.partition(" root ")[2], registry)
+    command = command.replace("/run/lock", str(tmp_path))
+    command = command.replace("--master=file:///etc/mesos/zk", "")
+
+    assert without_run_progress(printed(mesos, command)) == "250 orders.csv\n"
+    assert "completed" in mesos("service list --all")

@@ -201,7 +201,7 @@ def test_a_returning_process_leaves_the_service_to_its_successor(cluster_with):
     service.start()
     before = service.settle()
     earlier.send_signal(signal.SIGCONT)
-    assert earlier.wait(60) == 1
+    assert earlier.wait(60) == 0
     assert service.settle() == before
 
 
@@ -241,7 +241,7 @@ def test_the_command_of_the_manuals_unit_runs_without_a_login_environment(cluste
     service, (node,) = cluster_with(1)
     node.agent.directory.chmod(0o755)
     (tmp_path / "zk").write_text(node.master.address + "\n")
-    (unit,) = blocks("guides/services.md", "ini")
+    (unit,) = blocks("guides/services.md", "ini service")
     line = re.findall("ExecStart=/usr/bin/mesos (.*)", unit.replace("\\\n", ""))[0]
     line = line.replace("/etc/mesos", str(tmp_path)).replace("$$PORT", "--bind 127.0.0.1 $PORT")
     service.mesos.environment = {"PATH": service.mesos.environment["PATH"]}

@@ -1,7 +1,9 @@
 """Updates and takeovers of `mesos run`, and how `mesos service`, doctor and the UI show them."""
 # ruff: noqa: F811
 
+import contextlib
 import signal
+import socket
 import time
 
 import pytest
@@ -13,6 +15,7 @@ from harness.cluster import Cluster
 from harness.linux_agent import linux_agent
 from harness.long import long
 from harness.scripted_registry import Registry, refusal
+from harness.v1_scheduler import V1Scheduler
 from harness.waiting import eventually
 from suites.tools.support.run_site import site  # noqa: F401
 
@@ -115,7 +118,7 @@ def test_an_update_with_a_fixed_port_and_a_repeated_attribute_needs_no_advice(si
 
 def test_force_takes_over_from_a_silent_process_and_restarts_are_no_flapping(site):
     site.start()
-    silent, _ = serve(site, 1)
+    silent, silent_sees = serve(site, 1)
     before = site.settle("web", 1)
 
     silent.send_signal(signal.SIGSTOP)
@@ -126,9 +129,33 @@ def test_force_takes_over_from_a_silent_process_and_restarts_are_no_flapping(sit
     process, sees = serve(site, 1, "--force")
     sees("1/1 healthy")
     silent.send_signal(signal.SIGCONT)
-    assert silent.wait(60) == 1
+    assert silent.wait(60) == 0
+    silent_sees(f"Another 'mesos run' on {socket.gethostname()} has taken over service web")
     assert site.healthy("web") == before
     assert len(site.tasks("web")) == 1
+
+
+@pytest.mark.parametrize("kind", ["job", "service"])
+def test_a_takeover_that_no_other_mesos_run_made_is_a_failure(site, kind):
+    """With the process's own labels, the master's error is that of its own late SUBSCRIBE."""
+    site.start()
+    process = site.start_job() if kind == "job" else serve(site, 1)[0]
+    eventually(site.tasks, 60)
+
+    response = http.post_json(site.master.address, "/api/v1", {"type": "GET_FRAMEWORKS"}).json()
+    (listed,) = response["get_frameworks"]["frameworks"]
+    with contextlib.closing(V1Scheduler(site.master.address, **listed["framework_info"])) as other:
+        other.subscribe()
+        assert process.wait(60) == 1
+
+
+def test_a_wait_ends_at_its_time_limit_and_takes_no_name_for_one(site):
+    site.start()
+    site.serve("web", 1, command=("sleep", "3600"))
+    assert "web is not ready after 1s" in site.mesos("service show --wait=1s web", status=6)
+
+    with site.mesos.running("service show --wait web") as (_, sees):
+        sees("Waiting for web")
 
 
 @long

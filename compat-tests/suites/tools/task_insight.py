@@ -37,6 +37,14 @@ def executors(cluster):
     return [executor["id"] for framework in frameworks for executor in framework["executors"]]
 
 
+def test_the_logs_of_ended_tasks_come_in_the_order_of_time(mesos, batch):
+    names = ["loop-2", "loop-10", "loop-1"]
+    for name in names:
+        batch.launch([name], "echo crash >log; exit 1")
+        batch.wait([name])
+    assert mesos("task logs --all loop log").splitlines() == [f"[{name}] crash" for name in names]
+
+
 def test_the_logs_of_all_replicas_are_followed_until_the_last_has_ended(cluster, mesos, batch, tmp_path):
     def command(name):
         return f"printf 'old\\n{name}\\nhalf' >log; until [ -e {tmp_path}/{name} ]; do sleep 0.1; done; printf ' a line\\nlast' >>log"
@@ -68,7 +76,8 @@ def test_the_logs_of_all_replicas_are_followed_until_the_last_has_ended(cluster,
         lines = said("[f3a9] last\n").splitlines()
     assert [lines.count(line) for line in ("[web-1] last", "[f3a9] half a line", "[f3a9] old")] == [2, 1, 0]
     assert "admin" not in "".join(lines)
-    assert mesos("task logs --all web log -f -n 1") == "[f3a9] last\n[web-1] last\n"
+    ended = mesos("task logs --all web log -f -n 1")
+    assert sorted(ended.splitlines()) == ["[f3a9] last", "[web-1] last"]
     batch.launch(["db-0-server"], "echo ready >log")
     batch.finish(["db-0-server"])
     assert mesos("task logs --all db-server log") == "[db-0-server] ready\n"

@@ -23,11 +23,22 @@ pub use self::task::{
 pub struct Amounts(pub BTreeMap<String, Value>);
 
 impl Amounts {
+    /// A number has at most three decimals, which is the precision of resources.
     pub fn of(&self, name: &str) -> String {
         match self.0.get(name) {
             Some(Value::String(text)) => text.clone(),
-            number => number.and_then(Value::as_f64).unwrap_or(0.0).to_string(),
+            number => rounded(number.and_then(Value::as_f64).unwrap_or(0.0)).to_string(),
         }
+    }
+
+    /// The first and the last port of each range.
+    pub fn port_ranges(&self) -> Vec<(u64, u64)> {
+        let text = self.of("ports");
+        let ranges = text.split(['[', ',', ']']).filter_map(|range| {
+            let (first, last) = range.trim().split_once('-')?;
+            Some((first.parse().ok()?, last.parse().ok()?))
+        });
+        ranges.collect()
     }
 
     /// The endpoints list the usual resources also where there are none.
@@ -36,6 +47,11 @@ impl Amounts {
         amounts.0.retain(|_, value| value.as_f64() != Some(0.0));
         amounts
     }
+}
+
+/// To three decimals. The endpoints have sums such as 0.30000000000000004.
+pub fn rounded(amount: f64) -> f64 {
+    format!("{amount:.3}").parse().unwrap_or(amount)
 }
 
 impl fmt::Display for Amounts {
@@ -88,6 +104,19 @@ impl Agent {
             None => AgentState::Disconnected,
         };
         self
+    }
+
+    /// Numbers are not rounded, because options select agents by the exact value.
+    pub fn attributes_text(&self) -> String {
+        let parts = self
+            .attributes
+            .0
+            .iter()
+            .map(|(name, value)| match value.as_f64() {
+                Some(number) => format!("{name}:{number}"),
+                None => format!("{name}:{}", self.attributes.of(name)),
+            });
+        parts.collect::<Vec<_>>().join(";")
     }
 
     pub fn address(&self) -> &str {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use proto::mesos::TaskState;
 use serde::Serialize;
 
 use crate::index::Index;
@@ -36,6 +37,12 @@ pub struct Service {
     pub update: Option<UpdateState>,
     /// What [`crate::assess`] finds wrong with it, and a stalled or failed update.
     pub problems: Vec<String>,
+    /// When its latest task started, or 0.
+    #[serde(skip)]
+    pub last_start: f64,
+    /// The state of the task that ended last. One that was killed as unhealthy counts as failed.
+    #[serde(skip)]
+    pub last_end: Option<TaskState>,
 }
 
 /// All services and declared jobs, including those whose tasks have ended or were never launched.
@@ -106,5 +113,16 @@ fn summarize<'a>(index: &Index<'a>, service: &Replicas<'a>, mut problems: Vec<St
         recent_failures: failures.count(),
         update: update.map(|update| update.state),
         problems,
+        last_start: tasks.iter().map(|task| task.started).fold(0.0, f64::max),
+        last_end: last_end(tasks),
     }
+}
+
+fn last_end(tasks: &[&Task<'_>]) -> Option<TaskState> {
+    let ended = tasks.iter().filter(|task| !task.is_live());
+    let last = ended.max_by(|a, b| a.updated.total_cmp(&b.updated))?;
+    Some(match last.condition() {
+        Condition::Crashed => TaskState::TaskFailed,
+        _ => last.state,
+    })
 }

@@ -126,7 +126,7 @@ async fn list(cluster: &Cluster, all: bool) -> Result<String, Failure> {
             &gpus,
             &agent.address(),
             &agent.version,
-            &agent.attributes,
+            &agent.attributes_text(),
         ]);
     }
     cluster.format.text(&agents, &table)
@@ -159,7 +159,7 @@ async fn show(cluster: &Cluster, typed: &str) -> Result<(), Failure> {
         ("Address", &agent.address()),
         ("Version", &agent.version),
         ("Registered", &time::shown(agent.registered_time)),
-        ("Attributes", &agent.attributes),
+        ("Attributes", &agent.attributes_text()),
         ("Resources", &agent.resources.nonzero()),
         ("Allocated", &agent.used_resources.nonzero()),
         ("Offered", &agent.offered_resources.nonzero()),

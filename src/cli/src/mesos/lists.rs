@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::Failure;
 use super::cluster::Cluster;
-use super::model::{Agent, Task};
+use super::model::{Agent, Task, rounded};
 use super::options::Options;
 use super::output::note;
 use super::table::Table;
@@ -59,7 +59,8 @@ pub async fn processes(options: &Options) -> Result<(), Failure> {
             for task in framework.tasks.iter().filter(|task| task.slave_id == agent.id) {
                 let of = |usage: &&Usage| usage.framework_id == task.framework_id && usage.executor_id == task.executor();
                 let used = used.iter().find(of).map(|usage| &usage.statistics);
-                let [memory, time, cpus] = [used.and_then(memory), used.and_then(time), used.and_then(cpus)].map(Option::unwrap_or_default);
+                let cells = [used.and_then(memory), used.and_then(time), cpus(used, task)];
+                let [memory, time, cpus] = cells.map(Option::unwrap_or_default);
                 table.row(&[&framework.user, &framework.name, &task.name, &agent.hostname, &memory, &time, &cpus, &task.id]);
             }
         }
@@ -78,8 +79,11 @@ fn time(used: &Statistics) -> Option<String> {
     Some(format!("{:02}:{:02}:{:09.6}", whole / 3600, whole / 60 % 60, seconds % 60.0))
 }
 
-fn cpus(used: &Statistics) -> Option<String> {
-    used.cpus_limit.map(|cpus| format!("{cpus:?}"))
+/// The container's limit, which includes its executor. Without one, the task's own share.
+fn cpus(used: Option<&Statistics>, task: &Task) -> Option<String> {
+    let limit = used.and_then(|used| used.cpus_limit);
+    let cpus = limit.or_else(|| task.resources.0.get("cpus")?.as_f64())?;
+    Some(format!("{:?}", rounded(cpus)))
 }
 
 fn size(bytes: u64) -> String {
@@ -104,6 +108,7 @@ mod tests {
             mem_limit_bytes: None,
         };
         assert_eq!(time(&used).as_deref(), Some("01:01:01.500000"));
-        assert_eq!((cpus(&used).as_deref(), memory(&used)), (Some("1.1"), None));
+        assert_eq!(cpus(Some(&used), &Task::default()).as_deref(), Some("1.1"));
+        assert_eq!(memory(&used), None);
     }
 }

@@ -4,7 +4,7 @@ use std::io::{IsTerminal as _, stderr};
 
 use super::model::{Agent, AgentState, Framework, FrameworkState, Task};
 use super::output::escaped;
-use super::{Failure, Kind, terminal};
+use super::{Failure, Kind, terminal, time};
 
 /// How many candidates an error lists.
 pub const LISTED: usize = 8;
@@ -36,6 +36,14 @@ enum Match {
     Name,
     IdBeginning,
     NameBeginning,
+}
+
+/// The end of a [`Named::detail`] that tells the runs of one name apart. Empty without a time.
+pub fn started(seconds: f64) -> String {
+    match time::shown(seconds) {
+        shown if shown.is_empty() => shown,
+        shown => format!("  started {shown}"),
+    }
 }
 
 /// A host name without its domain.
@@ -188,6 +196,9 @@ impl Named for Framework {
     fn is_current(&self) -> bool {
         self.state != FrameworkState::Completed
     }
+    fn detail(&self) -> String {
+        format!("{}{}", self.name, started(self.registered_time))
+    }
 }
 
 impl Named for Task {
@@ -202,7 +213,8 @@ impl Named for Task {
         !self.state.has_ended()
     }
     fn detail(&self) -> String {
-        format!("{}  --framework={}", self.state, self.framework_id)
+        let started = started(self.started());
+        format!("{}  --framework={}{started}", self.state, self.framework_id)
     }
 }
 

@@ -137,7 +137,7 @@ pub fn style(title: &str, value: &str) -> Style {
             AnsiColor::Green.on_default()
         }
         "FAILED" | "ERROR" | "LOST" | "DROPPED" | "UNREACHABLE" | "GONE" | "GONE_BY_OPERATOR"
-        | "unhealthy" | "unreachable" | "disconnected" | "gone" | "down" => {
+        | "unhealthy" | "unreachable" | "disconnected" | "gone" | "down" | "failed" | "lost" => {
             AnsiColor::Red.on_default()
         }
         _ => AnsiColor::Yellow.on_default(),

@@ -171,7 +171,12 @@ impl<'a> Touched<'a> {
     pub fn print(&self, most: usize, format: Format) -> Result<(), Failure> {
         let mut agents = Table::new(&["Agent ID", "Hostname", "State", "Attributes"], &[]);
         for agent in &self.agents {
-            agents.row(&[&agent.id, &agent.hostname, &agent.state, &agent.attributes]);
+            agents.row(&[
+                &agent.id,
+                &agent.hostname,
+                &agent.state,
+                &agent.attributes_text(),
+            ]);
         }
         // Nobody should confirm a change to agents that are not shown.
         agents.section("Agents", usize::MAX, format)?;

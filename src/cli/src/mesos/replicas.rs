@@ -122,7 +122,8 @@ fn run_of(task: &Task) -> Run {
     )
 }
 
-/// Prints the replicas that have not ended; if there are none, the latest run of each that has.
+/// Prints the replicas that have not ended. If there are none, it prints the latest run of each
+/// that has, the oldest first.
 pub async fn logs(
     cluster: Cluster,
     name: &str,
@@ -149,6 +150,10 @@ pub async fn logs(
             || current == 0 && seen.insert((task.framework_id.clone(), task.id.clone()))
     });
     tasks.sort_by(|a, b| (a.id.len(), &a.id).cmp(&(b.id.len(), &b.id)));
+    if current == 0 {
+        tasks.sort_by(|a, b| a.started().total_cmp(&b.started()));
+    }
+
     let mut failures = Failures::default();
     let mut is_empty = true;
     for task in &tasks {

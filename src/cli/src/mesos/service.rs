@@ -1,10 +1,15 @@
 //! `mesos service`: tasks grouped as doctor, drains and the web UI group them.
 
+mod addresses;
 mod wait;
 
+use std::time::Duration;
+
 use outcomes::{Observation, UpdateState};
+use proto::mesos::TaskState;
 use serde::Serialize;
 
+use self::addresses::Address;
 use super::cluster::{Cluster, Snapshot};
 use super::model::{AgentState, Task, name_and_id, name_or};
 use super::names::{self, Named};
@@ -13,7 +18,7 @@ use super::output::{self, Format, note};
 use super::plan::BRIEF;
 use super::table::Table;
 use super::watch::Watch;
-use super::{Failure, Kind, task};
+use super::{Failure, Kind, task, time};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
@@ -37,9 +42,9 @@ pub enum Command {
         /// Look only in this framework
         #[arg(long)]
         framework: Option<String>,
-        /// First wait until all replicas are updated and healthy, or fail
-        #[arg(long)]
-        wait: bool,
+        /// First wait until all replicas are updated and healthy, at most for this long
+        #[arg(long, value_name = "DURATION", require_equals = true, value_parser = time::duration)]
+        wait: Option<Option<Duration>>,
     },
 }
 
@@ -82,7 +87,9 @@ impl Named for Service {
         self.summary.replicas > 0 || self.expected() > 0 || !self.summary.problems.is_empty()
     }
     fn detail(&self) -> String {
-        format!("{}  {}", self.summary.framework_name, self.state_in_words())
+        let state = self.state_in_words();
+        let started = names::started(self.summary.last_start);
+        format!("{}  {state}{started}", self.summary.framework_name)
     }
 }
 
@@ -91,14 +98,27 @@ impl Service {
         self.summary.wanted.unwrap_or(self.summary.replicas)
     }
 
-    /// Scripts match the value in JSON, which calls replicas without a health check healthy.
+    /// Scripts match the value in JSON, which calls replicas without a health check healthy, and
+    /// any job that has ended completed.
     fn state_in_words(&self) -> &'static str {
         match (self.state, self.summary.update) {
             (_, Some(UpdateState::Failed)) => "update-failed",
             (_, Some(UpdateState::Stalled)) => "update-stalled",
             ("healthy" | "starting", Some(UpdateState::Updating)) => "updating",
             ("healthy", _) if !self.summary.health_checked => "running",
+            ("completed", _) => self.ending(),
             (state, _) => state,
+        }
+    }
+
+    fn ending(&self) -> &'static str {
+        match self.summary.last_end {
+            None | Some(TaskState::TaskFinished) => "completed",
+            Some(TaskState::TaskFailed | TaskState::TaskError) => "failed",
+            Some(TaskState::TaskKilling) => "stopping",
+            Some(TaskState::TaskKilled) => "killed",
+            Some(TaskState::TaskUnreachable) => "unreachable",
+            Some(_) => "lost",
         }
     }
 
@@ -133,7 +153,7 @@ impl Command {
                 watch,
             } => {
                 let list = async |cluster: &Cluster| {
-                    let mut services = read(cluster, framework.as_deref()).await?;
+                    let (mut services, _) = read(cluster, framework.as_deref()).await?;
                     services.retain(|service| all || service.is_current_service());
                     cluster.format.text(&services, &table(&services))
                 };
@@ -142,13 +162,16 @@ impl Command {
             Self::Show {
                 service,
                 framework,
-                wait: false,
+                wait: None,
             } => show(cluster, &service, framework.as_deref()).await,
             Self::Show {
-                service, framework, ..
+                service,
+                framework,
+                wait: Some(limit),
             } => {
                 let mut cluster = cluster.clone();
-                let (id, result) = wait::wait(&mut cluster, &service, framework.as_deref()).await?;
+                let waiting = wait::wait(&mut cluster, &service, framework.as_deref());
+                let (id, result) = wait::at_most(limit, &service, waiting).await?;
                 show(&cluster, &id, None).await?;
                 result
             }
@@ -170,7 +193,19 @@ async fn state(cluster: &Cluster) -> Result<Snapshot, Failure> {
     }
 }
 
-async fn read(cluster: &Cluster, framework: Option<&str>) -> Result<Vec<Service>, Failure> {
+/// The agents that a new leader still waits for. Their tasks are in no list.
+fn recovering_agents(state: &Snapshot) -> usize {
+    let states = state.agents.iter().map(|agent| &agent.state);
+    states
+        .filter(|state| **state == AgentState::Recovering)
+        .count()
+}
+
+/// The services, and the number of [`recovering_agents`].
+async fn read(
+    cluster: &Cluster,
+    framework: Option<&str>,
+) -> Result<(Vec<Service>, usize), Failure> {
     let time = cluster.master.leader_time().await?;
     let state = state(cluster).await?;
     let mut services = outcomes::services(&Observation {
@@ -183,13 +218,16 @@ async fn read(cluster: &Cluster, framework: Option<&str>) -> Result<Vec<Service>
     }
 
     let is_short = services.iter().any(|one| one.wanted > Some(one.replicas));
-    let mut agents = state.agents.iter();
-    if is_short && agents.any(|agent| agent.state == AgentState::Recovering) {
+    let recovering = recovering_agents(&state);
+    if is_short && recovering > 0 {
         note("Warning: replicas on agents that have not reregistered are not counted.");
     }
 
     services.sort_by(|a, b| (&a.name, &a.framework_name).cmp(&(&b.name, &b.framework_name)));
-    Ok(services.into_iter().map(Service::from).collect())
+    Ok((
+        services.into_iter().map(Service::from).collect(),
+        recovering,
+    ))
 }
 
 fn table(services: &[Service]) -> Table {
@@ -222,13 +260,6 @@ fn table(services: &[Service]) -> Table {
     table
 }
 
-/// The agent's host name with the task's first port, if it has one.
-fn address(task: &Task) -> Option<String> {
-    let ports = task.resources.0.get("ports")?.as_str()?;
-    let (first, _) = ports.strip_prefix('[')?.split_once('-')?;
-    Some(format!("{}:{first}", task.hostname))
-}
-
 /// A single task that has a service's name must not make that name ambiguous.
 fn hide_namesake_jobs(services: &mut Vec<Service>, typed: &str) {
     let mut current = services.iter().filter(|one| one.is_current_service());
@@ -242,10 +273,14 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
     struct Shown<'a> {
         #[serde(flatten)]
         service: &'a Service,
+        addresses: Vec<Address<'a>>,
+        /// Unless this is 0, healthy replicas may be missing from `addresses`.
+        recovering_agents: usize,
         tasks: Vec<&'a Task>,
         ended_tasks: Vec<&'a Task>,
     }
-    let mut services = read(cluster, framework).await?;
+
+    let (mut services, recovering_before) = read(cluster, framework).await?;
     hide_namesake_jobs(&mut services, typed);
     let service = names::find(&services, typed)?;
     let summary = &service.summary;
@@ -256,19 +291,19 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
         .filter(|task| task.framework_id == summary.framework_id && task.service == summary.name)
         .partition(|task| task.is_current());
     ended_tasks.reverse();
+    let addresses = addresses::of_healthy(&tasks, &snapshot.agents);
+
     if cluster.format == Format::Json {
         return output::json(&Shown {
             service,
+            addresses,
+            // The snapshot may list an agent that returned just after its tasks were read.
+            recovering_agents: recovering_before.max(recovering_agents(&snapshot)),
             tasks,
             ended_tasks,
         });
     }
-    let addresses: Vec<String> = tasks
-        .iter()
-        .copied()
-        .filter_map(address)
-        .take(BRIEF)
-        .collect();
+
     output::fields(&[
         ("Name", &summary.name),
         ("Named by", &service.named_by()),
@@ -287,7 +322,7 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
             &format!("{} of {}", summary.healthy, service.expected()),
         ),
         ("Agents", &summary.agents),
-        ("Addresses", &addresses.join(", ")),
+        ("Addresses", &addresses::text(&addresses)),
         (
             "Failures",
             &format!("{} in the last 10 minutes", summary.recent_failures),

@@ -45,7 +45,9 @@ function rolePlan(name) {
 
 function outageWarnings(agent) {
   const stateOf = taskStates()
-  const lines = outages(model(), agent, (task) => stateOf(task) === 'running').map(({ framework, name, replicas }) => {
+  const isRunning = (task) => stateOf(task) === 'running'
+    || (stateOf(task) === 'starting' && task.state === 'TASK_RUNNING')
+  const lines = outages(model(), agent, isRunning).map(({ framework, name, replicas }) => {
     const owner = framework ? `framework ${model().frameworks.get(framework)?.name || framework}` : 'several frameworks'
     return `Warning: service ${name} of ${owner} would lose all its replicas (${replicas})`
   })

@@ -2,6 +2,7 @@
 import { agents } from './cluster.js'
 import { h } from './dom.js'
 import { words } from './format.js'
+import { awaitsCheck } from './model.js'
 import { attempt } from './sources.js'
 
 // In the order of a bar.
@@ -14,12 +15,15 @@ const TROUBLE = new Set(['failed', 'lost', 'unreachable', 'unhealthy', 'unknown'
 export const isTrouble = (state) => TROUBLE.has(state)
 
 // Returns a function from a task to one of STATES. Dropped and gone tasks count as lost, and running ones on a disconnected agent as unknown.
+// A task is starting until its health check has a result.
 export function taskStates() {
   const known = attempt(agents).made
   const isDisconnected = (agent) => agent?.active === false && !agent.deactivated && !agent.drain_info
-  return ({ state, statuses, slave_id: agent }) => {
+  return (task) => {
+    const { state, statuses, slave_id: agent } = task
     if (state !== 'TASK_RUNNING') return SHOWN_AS.get(state) ?? 'lost'
     if (isDisconnected(known?.get(agent))) return 'unknown'
+    if (awaitsCheck(task)) return 'starting'
     return statuses.at(-1)?.healthy === false ? 'unhealthy' : 'running'
   }
 }

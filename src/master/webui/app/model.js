@@ -8,6 +8,11 @@ export const isLive = (task) => LIVE.has(task.state)
 export const changedAt = (task) => task.statuses.at(-1)?.timestamp ?? 0
 export const hasFailed = ({ state, statuses }) => state === 'TASK_FAILED' || state === 'TASK_ERROR'
   || (state === 'TASK_KILLED' && statuses.at(-1)?.healthy === false)
+// Whether a task runs, and its health check has no result. This mirrors `Task::condition` of the
+// crate `outcomes`.
+export const awaitsCheck = ({ state, health_check: check, statuses }) => (
+  state === 'TASK_RUNNING' && statuses.at(-1)?.healthy === undefined
+  && (Boolean(check) || statuses.some(({ healthy }) => healthy !== undefined)))
 export const seconds = (time) => Number(time?.nanoseconds ?? 0) / 1e9
 export const taskKey = (framework, task) => `${framework}/${task}`
 
@@ -25,6 +30,7 @@ const status = ({ state, timestamp, reason, message, source, healthy }) => ({ st
 const task = (t) => ({
   id: t.task_id.value, name: t.name, framework_id: t.framework_id.value, executor_id: t.executor_id?.value, slave_id: t.agent_id.value,
   state: t.state, resources: amounts(t.resources), role: t.resources?.[0]?.allocation_info?.role, user: t.user, labels: t.labels?.labels,
+  health_check: t.health_check && {}, // only its presence matters here
   statuses: (t.statuses ?? []).map(status),
 })
 

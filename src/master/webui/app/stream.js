@@ -3,7 +3,7 @@
 // A visible tab says { authorization, places, renew } again and again, and null when it closes. It is told { model } (null
 // without a stream), then { events }.
 import { call, master, post, signIn } from './api.js'
-import { apply, fromState } from './model.js'
+import { apply, awaitsCheck, fromState } from './model.js'
 
 const RETRY = 5000 // ms between attempts to subscribe
 const GATHER = 100 // ms for which events are gathered
@@ -11,13 +11,14 @@ const SILENCE = 45000 // ms without a heartbeat until the stream counts as broke
 const UNWATCHED = 120000 // ms without a visible tab until the place is given back
 // Changes of health and the forgetting of old tasks have no events, so the state is read again now and then.
 const RENEWAL = 30000
+const EARLY_RENEWAL = 3000 // while a task waits for the first result of its health check
 const PAUSE_PER_WORK = 100
 
 const tabs = new Set()
 let model // undefined until the first attempt has ended
 let untold = []
 let meanwhile = null // the events since a renewal began
-let [watched, nextAttempt, nextRenewal] = [0, 0, 0]
+let [watched, nextAttempt, nextRenewal, nextEarlyRenewal] = [0, 0, 0, 0]
 
 const tell = (message) => tabs.forEach((tab) => tab.postMessage(message))
 
@@ -26,10 +27,18 @@ function tellEvents() {
   untold = []
 }
 
+function postponeRenewal(shortestPause) {
+  nextRenewal = Date.now() + Math.max(RENEWAL, shortestPause)
+  nextEarlyRenewal = Date.now() + Math.max(EARLY_RENEWAL, shortestPause)
+}
+
+const isRenewalDue = () => watched >= nextRenewal
+  || (watched >= nextEarlyRenewal && model.tasks.some(awaitsCheck))
+
 function replace(next, began = Date.now()) {
   tellEvents()
   model = next
-  nextRenewal = Date.now() + Math.max(RENEWAL, PAUSE_PER_WORK * (Date.now() - began))
+  postponeRenewal(PAUSE_PER_WORK * (Date.now() - began))
   tell({ model })
 }
 
@@ -92,7 +101,7 @@ async function renew() {
   if (next && model === before) {
     meanwhile.forEach((event) => apply(next, event, true))
     replace(next, began)
-  } else nextRenewal = Date.now() + RENEWAL
+  } else postponeRenewal(RENEWAL)
   meanwhile = null
 }
 
@@ -107,6 +116,6 @@ onconnect = ({ ports: [tab] }) => {
     watched = Date.now()
     signIn(data.authorization)
     if (watched >= nextAttempt) subscribe(data.places)
-    else if (model && !meanwhile && (data.renew || watched >= nextRenewal)) renew()
+    else if (model && !meanwhile && (data.renew || isRenewalDue())) renew()
   }
 }

@@ -143,9 +143,9 @@ impl ListedAgent {
         let usable = reserved
             .map(|(_, amounts)| amounts)
             .chain([&self.unreserved_resources]);
-        let usable_ports: Vec<_> = usable.flat_map(port_ranges).collect();
+        let usable_ports: Vec<_> = usable.flat_map(Amounts::port_ranges).collect();
         let ports = intersection(&usable_ports, &[options.ports().into_inner()]);
-        let used_ports = intersection(&ports, &port_ranges(&self.used_resources));
+        let used_ports = intersection(&ports, &self.used_resources.port_ranges());
 
         Room {
             hostname: self.hostname.clone(),
@@ -201,15 +201,6 @@ pub fn size_of(amounts: &Amounts) -> Size {
 }
 
 /// The first and last port of each range in a text such as `[80-80, 31000-32000]`.
-pub fn port_ranges(amounts: &Amounts) -> Vec<(u64, u64)> {
-    let text = amounts.of("ports");
-    let ranges = text.split(['[', ',', ']']).filter_map(|range| {
-        let (first, last) = range.trim().split_once('-')?;
-        Some((first.parse().ok()?, last.parse().ok()?))
-    });
-    ranges.collect()
-}
-
 fn intersection(left: &[(u64, u64)], right: &[(u64, u64)]) -> Vec<(u64, u64)> {
     left.iter()
         .flat_map(|one| {

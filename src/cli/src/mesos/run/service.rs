@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use super::scheduler::{Goal, Input, Start, Task, Update};
 use super::service_log::{self, log};
-use super::session::{Session, TAKEN_OVER, framework_info};
+use super::session::{Session, framework_info};
 use super::signals::Signals;
 use super::takeover::{self, Listed, Refusal};
 use super::template::Template;
@@ -40,6 +40,8 @@ enum End {
     TornDown,
     /// Another framework with the name appeared before the first launch.
     NameLost,
+    /// A process on this host has taken over the framework.
+    Displaced(String),
 }
 
 pub async fn run(
@@ -61,12 +63,19 @@ pub async fn run(
     };
     loop {
         tokio::select! {
-            end = service.supervise() => {
-                if let End::TornDown = end? {
+            end = service.supervise() => match end? {
+                End::NameLost => {}
+                End::TornDown => {
                     log(&format!("Service {name} was torn down"));
                     return Ok(0);
                 }
-            }
+                // After a failure, a unit would restart this process, which would later take the
+                // service back with its old options.
+                End::Displaced(host) => {
+                    log(&format!("Another 'mesos run' on {host} has taken over service {name}"));
+                    return Ok(0);
+                }
+            },
             _ = signals.receive() => {
                 if service.live_replicas == Some(0) {
                     note(&format!("Stopped. Service {name} has no replica, but keeps its name and options."));
@@ -102,7 +111,7 @@ impl Service<'_> {
             ..self.take_over(&mut framework).await?
         };
         let update = start.update;
-        let mut owns_name = framework.id.is_some();
+        let owns_name = framework.id.is_some();
         if owns_name {
             log(&format!(
                 "Taking over service {name} with {}",
@@ -129,6 +138,23 @@ impl Service<'_> {
         .await?;
         service_log::explain_old_replicas(update, session.scheduler.old_count());
 
+        // The master's error alone proves no successor: a late SUBSCRIBE of this process causes the
+        // same one. And a displaced process may first notice that a call is refused.
+        match self.follow(&mut session, &process, owns_name).await {
+            Err(failure) => {
+                let successor = self.successor(&session.framework_id, &process).await;
+                successor.map(End::Displaced).ok_or(failure)
+            }
+            end => end,
+        }
+    }
+
+    async fn follow(
+        &mut self,
+        session: &mut Session,
+        process: &str,
+        mut owns_name: bool,
+    ) -> Result<End, Failure> {
         while let Some(input) = session.receive().await? {
             if !owns_name && matches!(input, Input::Event(Event::Offers(_))) {
                 let claim = self.claim_name(&session.framework_id).await;
@@ -140,12 +166,13 @@ impl Service<'_> {
                 }
             }
             // Subscribing again would take the framework from a process that was started meanwhile.
-            if matches!(input, Input::Event(Event::Disconnected(_)))
-                && let Ok((_, namesakes)) = session.events.pause_during(self.read_cluster()).await
-                && takeover::has_successor(&namesakes, &session.framework_id, &process)
-            {
-                return Err(Failure::new(TAKEN_OVER));
+            if matches!(input, Input::Event(Event::Disconnected(_))) {
+                let successor = self.successor(&session.framework_id, process);
+                if let Some(host) = session.events.pause_during(successor).await {
+                    return Ok(End::Displaced(host));
+                }
             }
+
             session.decide(input);
             self.live_replicas = Some(session.scheduler.live().count());
             while let Some(report) = session.execute().await? {
@@ -154,6 +181,12 @@ impl Service<'_> {
             }
         }
         Ok(End::TornDown)
+    }
+
+    /// The host of another process that the master lists as this framework's scheduler.
+    async fn successor(&mut self, own_id: &str, process: &str) -> Option<String> {
+        let (_, namesakes) = self.read_cluster().await.ok()?;
+        takeover::successor(namesakes, own_id, process)
     }
 
     /// `None` if the principal may not view the master's flags.
@@ -290,7 +323,9 @@ fn inherit(listed: &model::Task, agents: &[Agent]) -> Task {
     let mut task = Task::new(&listed.id, &listed.slave_id);
     let agent = agents.iter().find(|agent| agent.id == listed.slave_id);
     task.hostname = agent.map(|agent| agent.hostname.clone());
-    task.port = room::port_ranges(&listed.resources)
+    task.port = listed
+        .resources
+        .port_ranges()
         .first()
         .map(|(first, _)| *first);
     task.size = Some(room::size_of(&listed.resources));

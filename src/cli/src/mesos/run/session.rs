@@ -23,7 +23,7 @@ use crate::mesos::cluster::Cluster;
 use crate::mesos::output::note;
 use crate::mesos::{Failure, Kind};
 
-pub const TAKEN_OVER: &str = "Another process has taken over the framework";
+const TAKEN_OVER: &str = "Another process has taken over the framework";
 const TICK: Duration = Duration::from_millis(250);
 const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 const INVERSE_OFFER_REFUSAL_SECONDS: f64 = 3600.0;

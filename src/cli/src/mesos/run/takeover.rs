@@ -161,13 +161,11 @@ pub fn has_rival(namesakes: &[Listed], own_id: &str) -> bool {
     others.any(|other| !other.tasks.is_empty() || other.connected && is_earlier(&other.id))
 }
 
-/// Whether another process is connected as this framework.
-pub fn has_successor(namesakes: &[Listed], own_id: &str, process: &str) -> bool {
-    namesakes
-        .iter()
-        .filter(|framework| framework.id == own_id && framework.connected)
-        .flat_map(|framework| &framework.labels)
-        .any(|label| label.key == PROCESS_LABEL && label.value != process)
+/// The host name of another process that is connected as this framework.
+pub fn successor(namesakes: Vec<Listed>, own_id: &str, process: &str) -> Option<String> {
+    let own = namesakes.into_iter().find(|one| one.id == own_id)?;
+    let is_foreign = |label: &ListedLabel| label.key == PROCESS_LABEL && label.value != process;
+    (own.connected && own.labels.iter().any(is_foreign)).then_some(own.hostname)
 }
 
 #[cfg(test)]
@@ -176,6 +174,24 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn only_another_connected_process_is_a_successor() {
+        let cases = [
+            ("1", true, "other", Some("node2")),
+            ("1", true, "own", None),
+            // A new leader has the labels that an agent remembers, which can be old.
+            ("1", false, "other", None),
+            ("2", true, "other", None),
+        ];
+        for (id, connected, process, expected) in cases {
+            let labels = json!([{"key": PROCESS_LABEL, "value": process}]);
+            let listed =
+                json!([{"id": id, "hostname": "node2", "connected": connected, "labels": labels}]);
+            let found = successor(serde_json::from_value(listed).unwrap(), "1", "own");
+            assert_eq!(found.as_deref(), expected);
+        }
+    }
 
     #[test]
     fn an_empty_leftover_framework_does_not_prevent_a_start() {

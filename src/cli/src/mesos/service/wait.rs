@@ -10,7 +10,7 @@ use super::Service;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::names::Prefix;
 use crate::mesos::output::{escaped, note};
-use crate::mesos::{Failure, Kind, watch};
+use crate::mesos::{Failure, Kind, time, watch};
 
 const STABLE_AFTER: Duration = Duration::from_secs(STABLE_SECONDS);
 const STALLED_AFTER: Duration = Duration::from_secs(STALLED_SECONDS);
@@ -176,6 +176,23 @@ pub async fn wait(
         }
         tokio::time::sleep(watch::pause_after(asked.elapsed())).await;
     }
+}
+
+/// Ends `waiting` after `limit`, also while no master responds.
+pub async fn at_most<T>(
+    limit: Option<Duration>,
+    typed: &str,
+    waiting: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    let Some(limit) = limit else {
+        return waiting.await;
+    };
+
+    let result = tokio::time::timeout(limit, waiting).await;
+    result.unwrap_or_else(|_| {
+        let (name, span) = (escaped(typed), time::span(limit.as_secs_f64()));
+        Err(Kind::WaitExpired.because(format!("Service {name} is not ready after {span}")))
+    })
 }
 
 async fn read(cluster: &Cluster) -> Result<(f64, Snapshot), Failure> {

@@ -1,6 +1,6 @@
 // Tasks grouped by framework and service, those in trouble first; and one service with its replicas.
 import { isTrouble, stateBar, taskStates } from '../bars.js'
-import { model } from '../cluster.js'
+import { agents, model } from '../cluster.js'
 import { frameworkColumn, frameworkLink, taskTable } from '../columns.js'
 import { frameworkCounts, isJob, serviceCount, taskCount } from '../declared.js'
 import { findingColumn, findings, findingsAbout, findingsNote, updateOf } from '../doctor.js'
@@ -9,6 +9,7 @@ import { tally, when } from '../format.js'
 import { changedAt, hasFailed, isActive, isLive, taskKey } from '../model.js'
 import { carried, controls, selected, selection } from '../selection.js'
 import { serviceOf } from '../service.js'
+import { attempt } from '../sources.js'
 import { table } from '../table.js'
 
 // The default order: by the share of tasks in trouble, then of those that have not started.
@@ -32,7 +33,20 @@ const findingKeys = ({ key, framework, agents }) => [key, `framework ${framework
 const isUnmanaged = (framework) => model().frameworks.get(framework)?.connected === false
 const schedulerNote = (group) => group.active > 0 && isUnmanaged(group.framework) && h('div', { class: 'bad' }, 'scheduler disconnected')
 const shortageNote = ({ missing }) => missing > 0 && h('div', {}, `${missing} not launched`)
-const activeText = ({ active, wanted }) => (wanted >= 0 ? `${active} of ${wanted}` : active)
+const readyCount = ({ states }) => states.get('running') ?? 0
+const readyText = (group) => (
+  group.wanted >= 0 ? `${readyCount(group)} of ${group.wanted}` : readyCount(group))
+
+// The agent's host name and the first port of each ready replica.
+function addresses(tasks) {
+  const [known, stateOf] = [attempt(agents).made, taskStates()]
+  const found = tasks.filter((task) => stateOf(task) === 'running').map((task) => {
+    const host = known?.get(task.slave_id)?.hostname
+    const ports = String(task.resources?.ports).match(/\d+/g)
+    return host && ports && `${host}:${Math.min(...ports)}`
+  })
+  return found.filter(Boolean).sort().join(', ')
+}
 
 function updateNote({ framework }) {
   const { state, version, old_replicas: old } = updateOf(framework) ?? {}
@@ -111,7 +125,7 @@ function columns(choice) {
   return [
     { name: 'Service', kind: 'name', value: (g) => g.name, show: (g) => to(g, g.name) },
     frameworkColumn((g) => g.framework),
-    { name: 'Active', kind: 'number', value: (g) => g.active, show: activeText },
+    { name: 'Ready', kind: 'number', value: readyCount, show: readyText },
     { name: 'States', kind: 'bars', value: urgency, also: (g) => [...g.states.keys()].join(' '),
       show: (g) => [stateBar(g.states, (text, state) => to(g, text, state), g.missing),
         shortageNote(g), updateNote(g), schedulerNote(g)] },
@@ -167,7 +181,8 @@ export function service({ framework, service: name }) {
   return { title: `${kind} ${group.name}`, body: [
     findingsAbout((object, finding) => keys.has(ofFinding(object, finding))),
     facts([['Framework', [frameworkLink(framework), schedulerNote(group)]], ['Agents', link(['map'], group.agents.size, { 'map.service': name })],
-      ['Replicas', group.wanted >= 0 && [activeText(group), shortageNote(group), updateNote(group)]],
+      ['Ready', group.wanted >= 0 && [readyText(group), shortageNote(group), updateNote(group)]],
+      ['Addresses', addresses(tasks)],
       ['States', counted.length > 0 && stateBar(tally(counted, taskStates()), to)]]),
     section('Tasks', taskTable(tasks, 'Framework', { folds: false })),
   ] }
