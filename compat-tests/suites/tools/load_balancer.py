@@ -72,6 +72,8 @@ def test_the_servers_stay_while_the_master_is_down_or_waits_for_agents(site):
         assert client.answered == 1
 
         # A replica that has ended is removed, unless it is the last.
+        serve(site)[1]("2/2 healthy")
+        site.mesos("agent deactivate --yes", *(node.agent_id for node in nodes))
         first, last = shown()["addresses"]
         for replica in first, last:
             site.mesos(f"task kill {replica['task_id']} --yes --wait")

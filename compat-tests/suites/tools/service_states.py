@@ -38,7 +38,7 @@ def test_only_healthy_replicas_have_an_address_and_count_as_ready(
 ):
     master = own_master()
     mesos = Mesos(tmp_path, master.address)
-    shop = dev(schedulers, of=master, name="shop").subscribe()
+    shop = dev(schedulers, of=master, name="shop", checkpoint=True).subscribe()
     near, far = (
         agents(of=master, register=False, slave_id=name, hostname=name) for name in ("near", "far")
     )
@@ -51,7 +51,7 @@ def test_only_healthy_replicas_have_an_address_and_count_as_ready(
         replica(near, shop, [(31201, 31201)], healthy=False),
         replica(near, shop, [(31202, 31202)], "TASK_KILLING", healthy=True),
     ]
-    near.reregister(tasks=tasks, frameworks=[shop.framework | {"checkpoint": True}])
+    near.reregister(tasks=tasks, frameworks=[shop.framework])
     cut_off = replica(far, shop, [(31300, 31300)], healthy=True)
     far.reregister(tasks=[cut_off], frameworks=[shop.framework])
     disconnect(master, far)
@@ -109,7 +109,7 @@ def test_amounts_have_three_decimals_at_most_and_attributes_stay_exact(site):
 
     assert " 0.3/" in site.mesos("agent list --all")
     assert "build:1.23456" in site.mesos("agent list -o wide")
-    for command in "agent show node1", "framework list -o wide", "role list", "master show":
+    for command in "agent show node1", "framework list -o wide", "role list", "master status":
         text = site.mesos(command).replace("build:1.23456", "")
         assert not re.search(r"\d\.\d{4}", text), text
 
