@@ -23,6 +23,18 @@ JOBS = {
     "drain": "guides/patch-machines.md",
     "certificate": "guides/certificates.md",
 }
+#: Words of other systems and of symptoms, and a page that must be among the first three results.
+OTHER_WORDS = {
+    "task stuck staging": "runbooks/task-stuck.md",
+    "task pending": "guides/tasks.md",
+    "exit code 137": "guides/tasks.md",
+    "cordon": "guides/patch-machines.md",
+    "drain node": "guides/patch-machines.md",
+    "cron": "guides/services.md",
+    "service discovery": "guides/services.md",
+    "load balancer": "guides/services.md",
+    "kubectl": "concepts.md",
+}
 #: The runbooks, a page with tables of remedies, and one with long warnings.
 PAGES_WITH_REMEDIES = [
     *sorted(DOCS.glob("runbooks/*.md")),
@@ -58,27 +70,32 @@ def url(site, page):
     return f"{site}/docs/{name}.html"
 
 
-def first_result(window, words):  # noqa: F811
-    """The page's URL. Results for these words replace the previous ones at once."""
+def first_results(window, words):  # noqa: F811
+    """The URLs of three pages. Results for these words replace the previous ones at once."""
     script = """
         const field = document.getElementById('mdbook-searchbar')
         field.value = arguments[0]
         field.dispatchEvent(new KeyboardEvent('keyup'))
-        return document.querySelector('#mdbook-searchresults a')?.href"""
+        return [...document.querySelectorAll('#mdbook-searchresults a')].map(link => link.href)"""
     found = eventually(lambda: window.run(script, words), 120, f"{words!r} has results")
 
     window.picture(f"manual-search-{words}")
-    return found.partition("?")[0]
+    return [link.partition("?")[0] for link in found[:3]]
 
 
-def test_the_first_result_is_the_page_for_the_job(site, window):  # noqa: F811
+def test_the_search_finds_the_page_for_the_job(site, window):  # noqa: F811
     # All searches share a tab, because loading the index takes seconds.
     window.resize(*LAPTOP)
     window.open(f"{site}/index.html")
     window.run("document.getElementById('mdbook-search-toggle').click()")
 
-    found = {words: first_result(window, words) for words in JOBS}
-    assert found == {words: url(site, page) for words, page in JOBS.items()}
+    first = {words: first_results(window, words)[0] for words in JOBS}
+    assert first == {words: url(site, page) for words, page in JOBS.items()}
+
+    found = {words: first_results(window, words) for words in OTHER_WORDS}
+    missed = {words: found[words] for words, page in OTHER_WORDS.items()
+              if url(site, page) not in found[words]}
+    assert missed == {}
 
 
 def test_the_sidebar_fits_one_screen_until_a_group_is_opened(site, window):  # noqa: F811
