@@ -168,8 +168,9 @@ impl Team {
     }
 
     pub fn update(&mut self, cluster: &mut Cluster, is_broken: bool) {
-        // `mesos run` would start a new replica beside the old one, which holds the volume.
-        if self.working_program.is_none() || matches!(self.shape, Shape::Volumes { .. }) {
+        // `mesos run` starts a new replica beside the old one. No volume allows that, and the extra
+        // sidecar, which declares no count, can make a drain wait in vain.
+        if self.working_program.is_none() || self.shape != Shape::Plain {
             return;
         }
         if is_broken {
