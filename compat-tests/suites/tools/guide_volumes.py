@@ -6,7 +6,7 @@ import pytest
 
 from harness import plain_image
 from harness.shown_output import step
-from suites.tools.support.machines import MARKS, machines  # noqa: F401
+from suites.tools.support.machines import MARKS, machines, site  # noqa: F401
 from suites.tools.support.terminal import terminal
 
 pytestmark = [*MARKS, pytest.mark.needs("mesos-local", "mesos-execute")]
@@ -47,3 +47,23 @@ def test_the_guide_follows_on_from_the_tutorials_two_agents(host):
         reader.wait("mesos agent list | grep localhost")
         reader.run(step("tutorial.md", "agent").script)
         keep_a_row_and_destroy_it(reader)
+
+
+def test_on_an_installed_cluster_the_row_also_survives_a_restart_of_the_agent(site):
+    def adapted(label):
+        script = step(GUIDE, label).script
+        return script.replace("127.0.0.1", "master1").replace("localhost", "agent1")
+
+    with terminal(GUIDE, site.host("master1")) as reader:
+        reader.run(adapted("reserve") + adapted("create"))
+        reader.do("function")
+        reader.do("write")
+
+        site.run("systemctl restart mesos-agent", "agent1")
+        site.wait_registered()
+        reader.do("read")
+
+        database = "/var/lib/mesos/volumes/roles/db/shop-data/shop.db"
+        site.run(f"test -s {database}", "agent1")
+        reader.run(adapted("destroy"))
+        site.wait(f"test ! -e {database}", "agent1")
