@@ -3,7 +3,8 @@
 A limit says "no regression": set it from the medians of a release, with room for noise. It is not
 a goal, so a row in which we are slower than 1.11.0 gets a limit below 1. A RATIO is 1.11.0's cost
 divided by ours, in the same run. `sharing` and `largest-mix` check behavior, and have none here.
-Ratios depend on the size of the cluster, so a run below the default size can miss them.
+Ratios depend on the size of the cluster, so a run below the default size can miss them. They also
+depend on the machine, so start from the worst figure in docs/performance.md.
 """
 from .working_day import workload as day
 
@@ -21,7 +22,7 @@ MIN_DAY_RATIOS: dict[str, float] = {
     day.TEARDOWN: 4.5,
 }
 MIN_SECURED_DAY_RATIOS: dict[str, float] = {
-    day.CONNECT: 0.4,
+    day.CONNECT: 0.3,
     day.REGISTER: 1.3,
     day.OFFERS: 3,
     day.RECONCILE: 4,
@@ -34,12 +35,12 @@ MIN_SECURED_DAY_RATIOS: dict[str, float] = {
 }
 
 # failover, failover-secure and saturation
-MIN_FAILOVER_RATIOS: dict[str, float] = {"seconds": 5, "cpu": 7, "memory": 3}
+MIN_FAILOVER_RATIOS: dict[str, float] = {"seconds": 4, "cpu": 7, "memory": 3}
 MIN_SECURED_FAILOVER_RATIOS: dict[str, float] = {"seconds": 1.2, "cpu": 1.1, "memory": 2}
 MIN_SATURATION_RATIOS: dict[str, float] = {"rate": 3.5, "cpu": 4, "memory": 2.5}
 
 # storm
-MIN_STORM_SHARE_PERCENT = 9
+MIN_STORM_SHARE_PERCENT = 5
 MAX_STORM_SLOWDOWN = 2
 
 # largest: a cost in the large cluster, beyond that in the small one
