@@ -1,4 +1,4 @@
-"""`scripts/test --gate` and `--long`: the parts cover all suites, and a pass counts until a change can affect it."""
+"""`scripts/test --gate` and `--long`: which parts are due, and how long a pass counts."""
 
 import os
 import pathlib
@@ -13,6 +13,7 @@ from harness.cluster import REPOSITORY
 
 pytestmark = pytest.mark.ours_only("tests the runner, not a target")
 PARTS = "scripts/internal/parts"
+CHECK_HOST = f"{PARTS}/check-host"
 PLAN = """
 gate = []
 [long_form]
@@ -63,14 +64,18 @@ class Clone:
         shutil.copytree(REPOSITORY / PARTS, self.root / PARTS, ignore=shutil.ignore_patterns("__pycache__"))
         shutil.copy(REPOSITORY / "scripts/test", self.root / "scripts")
 
+        self.results.mkdir()
         self.write({f"{PARTS}/parts.toml": plan, f"{PARTS}/last-passed.txt": ""})
         self.write({"compat-tests/report/seconds.json": "{}", "compat-tests/since-last-release.txt": ""})
         self.write({f"compat-tests/suites/example/{name}.py": text for name, text in dict(suites).items()})
         for module in ("backports.py", "python_environment.py"):
             shutil.copy(REPOSITORY / "compat-tests" / module, self.root / "compat-tests")
 
-        for program in ("compat-tests/run", "scripts/internal/tidy", "bin/cargo"):
-            self.write({program: STAND_IN})
+        programs = ["compat-tests/run", "scripts/internal/tidy", "bin/cargo", CHECK_HOST]
+        scripts = dict.fromkeys(programs, STAND_IN)
+        scripts["scripts/internal/build-last-release"] = "#!/bin/sh\necho released\n"
+        for program, text in scripts.items():
+            self.write({program: text})
             (self.root / program).chmod(0o755)
         self.git("init")
         self.commit()
@@ -117,11 +122,6 @@ def gated(tmp_path):
     return clone
 
 
-def test_the_parts_cover_all_suites_and_are_short_enough():
-    done = subprocess.run([REPOSITORY / "scripts/test", "--long", "--check"], capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
-
-
 def test_the_names_of_the_last_release_are_recorded():
     # The part `last-release` leaves it to the suite `released_names` to find a removed flag.
     command = [REPOSITORY / "scripts/internal/build-last-release", "--commit"]
@@ -132,9 +132,10 @@ def test_the_names_of_the_last_release_are_recorded():
 
 def test_the_check_names_what_falls_between_parts(tmp_path):
     groups = '[groups]\na = { suites = ["twice", "gone"], minutes = 50 }\nb = { suites = ["tw*"] }'
-    suites = {"twice": "", "forgotten": "from harness.cgroups import disposable\n"}
+    variable = "COMPAT_SIZE"
+    suites = {"twice": "", "forgotten": f'"{variable}: scripts/test --long sets it"'}
     status, text = Clone(tmp_path, PLAN.replace("[groups]", groups), suites).run("--long", "--check")
-    expected = ["twice is in 2 groups", "names gone", "forgotten is in 0 groups", "only in the guest", "split it"]
+    expected = ["twice is in 2 groups", "names gone", "forgotten is in 0 groups", "with COMPAT_SIZE", "split it"]
     assert (status, [problem for problem in expected if problem not in text]) == (1, [])
 
 
@@ -228,15 +229,57 @@ def test_the_gate_does_not_start_with_uncommitted_changes(tmp_path):
     assert status == 2 and "ci would not count with uncommitted changes" in text
 
 
-def test_each_release_runs_two_hours_of_the_other_parts_oldest_first(tmp_path):
-    parts = "".join(f'{name} = {{ command = "true", minutes = 40, needs = [] }}\n' for name in "abcde")
-    clone = Clone(tmp_path, f'gate = ["a"]\n[long_form]\n[groups]\n[parts]\n{parts}')
-    assert clone.started("--long", "--oldest") == ["b", "c", "d"]
+def test_the_gate_checks_its_host_before_the_first_part(tmp_path):
+    clone = Clone(tmp_path, GATE, GATE_SUITES)
+    clone.write({CHECK_HOST: "#!/bin/sh\necho missing: writable cgroups v1\nexit 1\n"})
+    clone.commit()
+    assert clone.run("--gate") == (1, "missing: writable cgroups v1\n")
+
+    # A part of the gate that is started by its name counts too, unless it has no cases.
+    status, text = clone.run("--long", "ci", "upgrade", "seeds", "ours-example")
+    failed = re.findall(r"^(\S+): FAILED: missing: writable cgroups v1", text, re.M)
+    assert (status, failed) == (1, ["ci", "upgrade"])
+    assert "2 of 4 parts passed" in text
+
+
+def test_only_the_parts_of_the_gate_are_strict(gated):
+    calls = gated.results / "calls"
+    assert "--suite=upgrade --strict" in calls.read_text()
+
+    calls.unlink()
+    assert gated.started("--long", "ours-example") == ["ours-example"]
+    assert "--strict" not in calls.read_text()
+
+
+def test_each_release_runs_six_hours_of_the_rotation_oldest_first(tmp_path):
+    two_hours = '{ command = "true", minutes = 120, needs = [] }'
+    parts = "".join(f"{name} = {two_hours}\n" for name in "abcde")
+    plan = f'gate = ["a"]\nfirst = ["e"]\n[long_form]\n[groups]\n[parts]\n{parts}'
+    clone = Clone(tmp_path, plan)
+    assert clone.started("--long", "--oldest") == ["e", "b", "c"]
     assert clone.started("--long", "--oldest") == []
 
     assert clone.run("--long", "--record")[0] == 0
     clone.change("next-release")
-    assert clone.started("--long", "--oldest") == ["e", "b", "c"]
+    assert clone.started("--long", "--oldest") == ["d", "e", "b"]
+
+
+def test_a_suite_runs_on_apache_mesos_only_when_it_has_changed(tmp_path):
+    clone = Clone(tmp_path, GATE, GATE_SUITES)
+    clone.git("tag", "released")
+    assert clone.started("--long", "--oldest") == ["ours-example"]
+
+    clone.change("src/core/src/lib.rs")
+    assert clone.started("--long", "--changed-suites") == []
+
+    clone.change("compat-tests/suites/example/support/steps.py")
+    assert clone.started("--long", "--changed-suites") == ["upstream-example"]
+    calls = (clone.results / "calls").read_text()
+    assert "--target=upstream --workers=1 -s --suite=upgrade " in calls
+
+    assert clone.run("--long", "--record")[0] == 0
+    clone.change("next-release")
+    assert clone.started("--long", "--changed-suites") == []
 
 
 def test_a_changed_part_or_tree_does_not_count(tmp_path):

@@ -8,14 +8,15 @@ import signal
 import subprocess
 import sys
 
-from . import gate, git, history, plan, results, running
+from . import cases, gate, git, history, plan, results, rotation, running
 from .plan import Part
 
 DIRECTORY = pathlib.Path(os.environ.get("PARTS_DIR", plan.ROOT / ".cache/parts")).absolute()
 RECORD = DIRECTORY / "results.jsonl"
 
 GATE_HELP = """\
-Runs what a release must pass: about five hours on two cores. It needs root and a clean tree.
+Runs the release tests, which take several hours. They need a clean tree, and root on a machine with
+cgroups v1 and a Docker below 26. A part fails if it skips a case that CI may not skip.
 
 You can interrupt it. The next run continues with the parts that have not passed. After a commit,
 it repeats CI and the parts that the commit can affect. If only Markdown has changed, it repeats
@@ -42,9 +43,23 @@ def new_parser(mode: str, description: str) -> argparse.ArgumentParser:
 def long_parser() -> argparse.ArgumentParser:
     parser = new_parser("--long", LONG_HELP)
     parser.add_argument("parts", nargs="*", metavar="PART", help="a name from --list, or a pattern such as 'ours-*'")
-    parser.add_argument("--oldest", action="store_true", help="select two hours of the parts outside the gate that passed longest ago")
+    due = parser.add_mutually_exclusive_group()
+    due.add_argument(
+        "--oldest",
+        action="store_true",
+        help="select the six hours of the rotation that passed longest ago",
+    )
+    due.add_argument(
+        "--changed-suites",
+        action="store_true",
+        help="select the suites of the parts upstream-* that have changed since they passed",
+    )
     parser.add_argument("--record", action="store_true", help="write this clone's passes to the table that --oldest reads")
-    parser.add_argument("--check", action="store_true", help="check that the parts cover all suites and are short enough")
+    parser.add_argument(
+        "--check",
+        action="store_true",
+        help="check that every case is scheduled, and that parts and rotation are short enough",
+    )
     parser.add_argument("--rounds", type=int, default=1, metavar="N", help="run each part N times, to find what fails only sometimes")
     parser.add_argument("--suite", metavar="NAMES", help="run these suites instead of the part's")
     parser.add_argument("-k", metavar="EXPRESSION", help="run only the cases whose names match")
@@ -106,13 +121,19 @@ def run_gate(words: list[str]) -> int:
         if void := running.why_void(part, commit, []):
             parser.error(f"{part.name} would not count {void}")
 
+    if due and subprocess.call([plan.ROOT / running.CHECK_HOST]):
+        return 1
+
     status = run_all(due, [])
     verdict = print_summary(parts, commit)
     return status or verdict
 
 
 def print_problems(parts: list[Part], suites: dict[str, str]) -> int:
-    problems = [*plan.problems(parts, suites), *history.problems(parts)]
+    problems = [*plan.problems(parts, suites), *history.problems(parts), *rotation.problems(parts)]
+
+    # Collecting the cases takes a while, and fails for a part that names an unknown suite.
+    problems = problems or list(cases.problems(parts, list(suites)))
     print(*problems, f"{len(parts)} parts, {len(suites)} suites, {len(problems)} problems", sep="\n")
     return 1 if problems else 0
 
@@ -136,7 +157,9 @@ def run_long(words: list[str]) -> int:
 
     parts = named_parts(parser, arguments.parts, everything)
     if arguments.oldest:
-        parts = history.oldest(parts)
+        parts = rotation.oldest(parts)
+    if arguments.changed_suites:
+        parts = rotation.with_changed_suites(parts)
     if arguments.list:
         return print_list(parts)
 
@@ -150,7 +173,8 @@ def run_long(words: list[str]) -> int:
     if selection and not all(part.suites or part.name == "last-release" for part in parts):
         parser.error("--suite and -k apply only to parts that run suites")
 
-    due = parts if arguments.parts and not arguments.oldest else not_passed(parts, commit)
+    named_only = arguments.parts and not (arguments.oldest or arguments.changed_suites)
+    due = parts if named_only else not_passed(parts, commit)
     status = run_all(due * arguments.rounds, selection)
     print_summary(parts, commit)
     return status

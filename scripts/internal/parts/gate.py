@@ -18,7 +18,8 @@ def page_readers(pages: list[str], suites: list[str]) -> Part:
 
     # With CI's setting, Cargo reuses CI's build.
     as_in_ci = {"CARGO_INCREMENTAL": "0"}
-    return Part(MARKDOWN, command=" && ".join(steps), suites=readers, needs=[BUILD], environment=as_in_ci)
+    command = " && ".join(steps)
+    return Part(MARKDOWN, readers, command=command, needs=[BUILD], environment=as_in_ci, gate=True)
 
 
 def with_page_readers(parts: list[Part], suites: list[str], known: list[Result], commit: str) -> list[Part]:

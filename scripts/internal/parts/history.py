@@ -1,4 +1,4 @@
-"""The committed table of each part's last passing commit, and the parts that are due by it."""
+"""The committed table of each part's last passing commit."""
 
 from collections.abc import Iterator
 
@@ -6,8 +6,6 @@ from . import git
 from .plan import HISTORY, Part
 from .results import PASSED, Result, table
 
-#: How long a release runs the parts that are not in the gate.
-MINUTES = 120
 HEADER = """\
 # The last commit on which each part passed. `scripts/test --long --record` writes this file.
 # `scripts/test --long --oldest` starts with the parts that are not listed.
@@ -22,18 +20,6 @@ def read() -> dict[str, str]:
 def time_of(commit: str | None) -> int:
     """An unknown commit is older than all others."""
     return (git.time_of(commit) or 0) if commit else 0
-
-
-def oldest(parts: list[Part]) -> list[Part]:
-    passed = read()
-    others = [part for part in parts if not part.gate]
-
-    chosen: list[Part] = []
-    for part in sorted(others, key=lambda part: time_of(passed.get(part.name))):
-        if sum(earlier.estimate() for earlier in chosen) >= MINUTES:
-            break
-        chosen.append(part)
-    return chosen
 
 
 def record(parts: list[Part], results: list[Result]) -> None:

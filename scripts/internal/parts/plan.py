@@ -19,7 +19,7 @@ from backports import read_toml  # noqa: E402
 
 TABLE = pathlib.Path(__file__).resolve().with_name("parts.toml")
 HISTORY = TABLE.with_name("last-passed.txt")
-#: The part that every change but one to Markdown can affect.
+#: CI with its slow suites: the part that every change but one to Markdown can affect.
 CI = "ci"
 #: The part that stands in for CI after such a change.
 MARKDOWN = "markdown"
@@ -38,6 +38,7 @@ class Part:
     suites: list[str] = dataclasses.field(default_factory=list)
     folders: list[str] = dataclasses.field(default_factory=list)
     command: str = ""
+    runner: str = ""
     k: str = ""
     target: str = "ours"
     workers: int = 1
@@ -54,8 +55,13 @@ class Part:
 
     def definition(self) -> str:
         """A digest of what the part runs."""
-        runs = [self.suites, self.command, self.k, self.target, self.rounds, self.guest, self.environment, self.needs]
-        return hashlib.sha256(json.dumps(runs).encode()).hexdigest()[:12]
+        runs = [self.suites, self.command, self.runner, self.k, self.target, self.rounds]
+        settings = [self.guest, self.environment, self.needs, self.gate]
+        return hashlib.sha256(json.dumps(runs + settings).encode()).hexdigest()[:12]
+
+    def validates_tests(self) -> bool:
+        """Whether it is an upstream-* part, which runs a group on Apache Mesos."""
+        return bool(self.group) and self.target == "upstream"
 
     def variables(self) -> list[str]:
         return [*self.environment, *["COMPAT_RELEASED"] * ("released" in self.needs)]
@@ -103,7 +109,7 @@ def on_upstream(groups: list[Part], suites: dict[str, str]) -> Iterator[Part]:
 
 
 def read(suites: dict[str, str]) -> list[Part]:
-    """The gate's parts come first, in the order in which they run."""
+    """The parts of `gate` come first, then those of `first`, each in the list's order."""
     table = read_toml(TABLE)
     singles = [Part(name, **fields) for name, fields in table["parts"].items()]
     for part in singles:
@@ -112,7 +118,8 @@ def read(suites: dict[str, str]) -> list[Part]:
     groups = list(of_groups(table, suites))
     others = {part.name: part for part in [*groups, *singles, *on_upstream(groups, suites)]}
     gate = [dataclasses.replace(others.pop(name), gate=True) for name in table["gate"]]
-    return [*gate, *others.values()]
+    first = [others.pop(name) for name in table.get("first", [])]
+    return [*gate, *first, *others.values()]
 
 
 def problems_of_suite(suite: str, source: str, parts: list[Part]) -> Iterator[str]:
@@ -120,14 +127,11 @@ def problems_of_suite(suite: str, source: str, parts: list[Part]) -> Iterator[st
     groups = [part.group for part in mine if part.group and part.target == "ours"]
     if len(groups) != 1:
         yield f"{suite} is in {len(groups)} groups instead of one"
-    if re.search(r"^from harness.cgroups import .*\bdisposable\b", source, re.M) and not any(part.guest for part in mine):
-        yield f"{suite} has cases that run only in the guest, but no guest part has it"
+
+    # A case may skip itself while it runs, which `cases.orphans` cannot see.
     for variable in re.findall(r"(COMPAT_\w+)[^\"\n]*: scripts/test --long sets it", source):
         if not any(variable in part.variables() for part in mine):
             yield f"no part runs {suite} with {variable}"
-    for left_out in {part.k.removeprefix("not ") for part in mine if part.group and part.k}:
-        if left_out in source and not any(part.k == left_out for part in mine):
-            yield f"no part runs {suite}::{left_out}"
 
 
 def problems(parts: list[Part], suites: dict[str, str]) -> Iterator[str]:

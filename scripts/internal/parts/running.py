@@ -13,6 +13,7 @@ from .plan import CI, MARKDOWN, ROOT, Part
 from .results import COULD_NOT_RUN, FAILED, PASSED, Result
 
 TIMED_OUT, SKIPPED = 124, 77
+CHECK_HOST = "scripts/internal/parts/check-host"
 PACKAGING = """[ "$(id -u)" -ne 0 ] || [ "$(type -P rpmbuild debootstrap | wc -l)" -eq 2 ] ||
 apt-get install -y -qq --no-install-recommends rpm debootstrap"""
 
@@ -42,8 +43,10 @@ def command_of(part: Part, selection: list[str]) -> str:
     if part.command:
         return f"{part.command} {shlex.join(selection)}"
     options = [f"--suite={','.join(part.suites)}", *(["-k", part.k] if part.k else []), *selection]
-    if part.guest:
-        return shlex.join(["scripts/cgroups2", *options])
+    if part.gate:
+        options.append("--strict")
+    if part.runner or part.guest:
+        return shlex.join([part.runner or "scripts/cgroups2", *options])
     # With -s, the figures that long forms print reach the log.
     return shlex.join(["compat-tests/run", f"--target={part.target}", f"--workers={part.workers}", "-s", *options]) + ' --report-dir="$PART_REPORTS"'
 
@@ -106,11 +109,22 @@ def why_void(part: Part, commit: str, selection: list[str]) -> str:
     return ""
 
 
+def needs_fitting_host(part: Part) -> bool:
+    """A strict run tolerates a host without cgroups v1, but the release tests must not."""
+    runs_cases = bool(part.suites) or "programs" in part.needs or part.name == CI
+    return part.gate and runs_cases and not part.guest
+
+
 def attempt(part: Part, selection: list[str], log: pathlib.Path) -> tuple[str, str, int]:
     """The outcome, a note, and the seconds without building."""
     if not (part.command or part.suites):
         return COULD_NOT_RUN, "no suite matches its patterns", 0
     environment = environment_of(part, log.parent)
+    if needs_fitting_host(part):
+        status, text = execute(CHECK_HOST, environment, log)
+        if status:
+            return FAILED, "; ".join(re.findall(r"^missing: .*", text, re.M)) or last_line(text), 0
+
     for command in preparations(part):
         status, text = execute(command, environment, log)
         if status:
