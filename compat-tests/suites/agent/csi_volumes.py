@@ -139,6 +139,31 @@ def test_one_error_of_the_plugin_does_not_make_a_volume_read_only(node, tmp_path
     assert attempt_to_write(node, "writer", shared)[0]
 
 
+@pytest.mark.ours_only("1.11.0 runs the writer with a read-only volume")
+@pytest.mark.parametrize("node", ["unmanaged"], indirect=True)
+def test_a_writer_fails_while_an_outage_has_left_the_volume_read_only(node, tmp_path):
+    shared = volume(access="MULTI_NODE_MULTI_WRITER")
+    (tmp_path / "a.readonly").touch()
+    attempt_to_write(node, "reader", shared | {"mode": "RO"})
+    (tmp_path / "a.readonly").unlink()
+
+    launch(node, "early", "echo early >>data/rows; true", shared)
+    refused = node.scheduler.update_to("early", ["TASK_FINISHED", "TASK_FAILED"], seconds=60)
+    assert "is mounted read-only for other tasks on this agent" in refused["message"]
+
+    attempt_to_write(node, "second-reader", shared | {"mode": "RO"})
+    assert "NodeUnpublishVolume" not in (tmp_path / "calls").read_text()
+
+    for reader in ("reader", "second-reader"):
+        node.scheduler.kill(reader, node.agent.registered_with_master())
+        node.scheduler.update_to(reader, "TASK_KILLED")
+    eventually(lambda: not list(node.agent.work_dir.glob("csi/*/*/volumes/*")), 60, "it is gone")
+
+    launch(node, "late", "echo late >>data/rows", shared)
+    node.scheduler.update_to("late", "TASK_FINISHED", seconds=60)
+    assert (tmp_path / "volumes/a/data/rows").read_text() == "late\n"
+
+
 @pytest.mark.parametrize("node", ["unmanaged"], indirect=True)
 def test_a_reader_does_not_become_the_only_writer_of_a_volume(node):
     attempt_to_write(node, "reader", volume(access="MULTI_NODE_SINGLE_WRITER") | {"mode": "RO"})

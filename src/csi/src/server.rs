@@ -124,8 +124,7 @@ fn asked(volume: &Volume) -> Option<(&str, &volume::source::csi_volume::StaticPr
 }
 
 /// Later tasks share the plugin's mount, so a reader must not make it read-only for them. The reader's own bind mount is.
-fn is_published_read_only(volume: &Volume, capability: &Capability) -> bool {
-    let is_reader = volume.mode() == volume::Mode::Ro;
+fn is_published_read_only(is_reader: bool, capability: &Capability) -> bool {
     // A read-only mount does not prevent writes to a device.
     let is_device = matches!(capability.access_type, Some(AccessType::Block(_)));
 
@@ -135,6 +134,12 @@ fn is_published_read_only(volume: &Volume, capability: &Capability) -> bool {
         Access::MultiNodeSingleWriter => is_reader,
         Access::Unknown | Access::SingleNodeWriter | Access::MultiNodeMultiWriter => is_reader && is_device,
     }
+}
+
+/// Whether the mount is read-only although its capability lets readers and writers share it.
+fn is_read_only_by_accident(mounted: &VolumeState) -> bool {
+    let capability = mounted.volume_capability.as_ref();
+    mounted.readonly && capability.is_some_and(|one| !is_published_read_only(true, one))
 }
 
 /// What a task that asks for `volume` does not get, because the volume was mounted for another task.
@@ -159,20 +164,34 @@ fn differences(volume: &Volume, there: &volume::source::csi_volume::StaticProvis
 impl PluginVolumes for Server {
     fn publish(&self, volume: &Volume) -> Result<PathBuf, String> {
         let (plugin, there) = asked(volume).ok_or("it is not a CSI volume")?;
+        let is_reader = volume.mode() == volume::Mode::Ro;
         let mut state = VolumeState {
             volume_capability: Some(there.volume_capability.clone()),
             volume_context: there.volume_context.clone(),
             node_stage_secrets: there.node_stage_secrets.clone(),
             node_publish_secrets: there.node_publish_secrets.clone(),
-            readonly: is_published_read_only(volume, &there.volume_capability),
+            readonly: is_published_read_only(is_reader, &there.volume_capability),
             pre_provisioned: true,
             ..VolumeState::default()
         };
         state.set_state(State::NodeReady);
         self.runtime.block_on(async {
             let volumes = self.plugin(plugin).await?;
-            let published = volumes.publish_given(&there.volume_id, state, volume.mode() == volume::Mode::Ro).await;
-            published.map_err(|error| format!("Failed to publish a volume of CSI plugin '{plugin}': {error}"))
+            let published = volumes.publish_given(&there.volume_id, state, is_reader).await;
+            let path = published.map_err(|error| {
+                format!("Failed to publish a volume of CSI plugin '{plugin}': {error}")
+            })?;
+
+            // The plugin's refusal may have passed, but the readers' mount cannot be replaced.
+            let mounted = volumes.state(&there.volume_id).await;
+            if !is_reader && mounted.as_ref().is_some_and(is_read_only_by_accident) {
+                return Err(format!(
+                    "The volume '{}' of CSI plugin '{plugin}' is mounted read-only for other \
+                     tasks on this agent. To write, use another agent, or end those tasks first",
+                    there.volume_id
+                ));
+            }
+            Ok(path)
         })
     }
 
