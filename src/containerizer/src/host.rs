@@ -2,6 +2,7 @@
 
 pub(crate) mod cgroup_access;
 pub mod cgroups;
+pub(crate) mod container_layer;
 pub(crate) mod daemon_mounts;
 pub mod detect;
 pub mod gpu;

@@ -28,7 +28,7 @@ impl Location {
         })
     }
 
-    fn contains(&self, other: &Location) -> bool {
+    pub fn contains(&self, other: &Location) -> bool {
         self.device == other.device && other.path.starts_with(&self.path)
     }
 }

@@ -49,6 +49,11 @@ pub(crate) enum Obstacle {
     Occupied,
     #[error("its directory '{}' is missing", .0.display())]
     NoDirectory(PathBuf),
+    #[error(
+        "its directory '{}' is inside the agent's container, and would be deleted with that",
+        .0.display()
+    )]
+    InAgentsContainer(PathBuf),
     #[error("{0}")]
     Impossible(String),
     /// See [`Problem::Failure`].
@@ -57,11 +62,11 @@ pub(crate) enum Obstacle {
 }
 
 impl Obstacle {
-    /// Whether the task fails even if its volume is empty, as it does on Apache Mesos.
+    /// Whether the task fails even if its volume is empty.
     pub fn always_refuses(&self) -> bool {
         matches!(
             self,
-            Self::Occupied | Self::NoDirectory(_) | Self::Failed(_)
+            Self::Occupied | Self::NoDirectory(_) | Self::InAgentsContainer(_) | Self::Failed(_)
         )
     }
 
@@ -93,10 +98,17 @@ impl Obstacle {
             Self::StartedWithout => "Launch the task on a new executor",
             Self::SharedPath => "Give these tasks the same container_path, or launch them singly",
             Self::NeedsMounts => "Use a relative container_path, or add that isolator",
-            Self::ImageVolume(_) => "Mount a persistent volume at exactly that path",
+            Self::ImageVolume(_) => {
+                "Mount a persistent volume at exactly that path. If the path is in the sandbox, \
+                 use another container_path"
+            }
             Self::Unseen => "Launch the task again afterwards",
             Self::NoDirectory(_) => {
                 "Mount the volume's disk or restore the directory, and launch the task again"
+            }
+            Self::InAgentsContainer(_) => {
+                "Mount the disk's root into the agent's container with -v DIR:DIR, and create the \
+                 volume again"
             }
             Self::Failed(_) => "Remove the cause on the agent, and launch the task again",
         }

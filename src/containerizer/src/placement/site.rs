@@ -10,8 +10,10 @@ use linux::mounts::{self, Mount};
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{Resource, Volume};
 
+use super::contents;
 use super::obstacle::{Obstacle, Problem};
 use crate::files::{sandbox, umask};
+use crate::host::container_layer;
 use crate::isolators::filesystem_posix::volume_path;
 
 /// What the agent itself keeps in a sandbox.
@@ -138,7 +140,7 @@ impl Site<'_> {
         })
     }
 
-    /// A link would dangle, and Docker would create the directory. Does not read the volume.
+    /// A link would dangle, and Docker would create the directory. Reads no volume on a disk.
     pub(super) fn check_directory(&self, volume: &Resource) -> Result<(), Obstacle> {
         let Some(directory) = volume_path(self.work_dir, volume) else {
             return Ok(());
@@ -146,8 +148,20 @@ impl Site<'_> {
 
         match directory.try_exists() {
             Ok(false) => Err(Obstacle::NoDirectory(directory)),
+            Ok(true) if self.would_vanish(&directory) => {
+                Err(Obstacle::InAgentsContainer(directory))
+            }
             Ok(true) | Err(_) => Ok(()),
         }
+    }
+
+    /// Keeps new data out of the agent's container. A task still gets the data that is there.
+    fn would_vanish(&self, directory: &Path) -> bool {
+        let ends_before = |table| container_layer::ends_before(table, directory, self.work_dir);
+
+        !directory.starts_with(self.work_dir)
+            && self.mount_table().is_ok_and(ends_before)
+            && contents::has_files(directory, Path::new("")).is_ok_and(|has_files| !has_files)
     }
 
     /// Makes the mount point for an absolute path in the image, whatever files that has there.

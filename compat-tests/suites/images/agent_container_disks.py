@@ -1,0 +1,111 @@
+"""Volumes on a PATH disk of an agent that has the files of a Docker container."""
+
+import contextlib
+import json
+import pathlib
+import tempfile
+
+import pytest
+
+from harness import dockerd
+from harness.cluster import BIN_DIR, SCRATCH
+from harness.docker_tasks import HOST_FILES, REASON, daemon  # noqa: F401
+from harness.linux_agent import linux_agent
+from harness.messages import scalar
+from harness.persistent_volumes import volume
+from harness.waiting import eventually
+
+pytestmark = [
+    pytest.mark.ours_only("1.11.0 puts the data into the agent's container"),
+    pytest.mark.skipif(bool(REASON), reason=str(REASON)),
+]
+ADD_ROW = "echo row >>data/rows"
+
+
+@contextlib.contextmanager
+def agents_container(*options):
+    """Yields its root directory, and the command that enters it."""
+    paths = {one["host_path"] for one in HOST_FILES} | {BIN_DIR, "/etc/passwd", "/etc/group"}
+    shared = [f"--volume={path}:{path}:ro" for path in paths] + [f"--volume={SCRATCH}:{SCRATCH}"]
+    run = ["run", "-d", "--net=host", "--pid=host", *shared, *options]
+    name = dockerd.docker(*run, dockerd.IMAGE, "sleep", "1000")
+    try:
+        pid = dockerd.docker("inspect", "--format={{.State.Pid}}", name)
+        yield pathlib.Path(f"/proc/{pid}/root"), ["nsenter", f"--target={pid}", "--mount"]
+    finally:
+        dockerd.docker("rm", "-f", name)
+
+
+@contextlib.contextmanager
+def agent_with_disk(disk, view, enter=(), **flags):
+    """Yields the agent, its volume, and the volume's file of rows below `view`."""
+    source = {"type": "PATH", "path": {"root": str(disk)}}
+    offered = [scalar("cpus", 4.0), scalar("mem", 1024.0)]
+    offered.append(scalar("disk", 4.0, role="dev", disk={"source": source}))
+    flags |= {"launcher": "posix", "isolation": "posix/cpu", "resources": json.dumps(offered)}
+
+    with linux_agent(prefix=enter, executor_reregistration_timeout="15secs", **flags) as site:
+        one, directory = volume(source=source), pathlib.Path(f"{view}{disk}/volumes/roles/dev/a")
+        site.batch.accept(lambda _: [{"type": "CREATE", "create": {"volumes": [one]}}])
+        eventually(directory.exists, 30, "the volume is created")
+        yield site, one, directory / "rows"
+
+
+@contextlib.contextmanager
+def agent_in_container(disk, *options):
+    with agents_container(*options) as (root, enter):
+        with agent_with_disk(disk, root, enter, work_dir="/work/agent") as started:
+            yield started
+
+
+def add_two_rows(site, one):
+    for _ in range(2):
+        site.run(ADD_ROW, resources=(one,))
+
+
+@pytest.fixture
+def kept():
+    """The option for a `/work` that outlives the container. /tmp can be in memory."""
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
+        yield f"--volume={directory}:/work"
+
+
+def test_no_task_puts_its_first_row_into_the_agents_container(kept):
+    with agent_in_container("/disk", kept) as (site, one, rows):
+        message = site.reaches(site.launch(ADD_ROW, resources=(one,)), "TASK_FAILED")["message"]
+        assert "'/disk/volumes/roles/dev/a' is inside the agent's container" in message
+        assert "-v DIR:DIR" in message and not rows.exists()
+
+        site.run("true")
+
+
+def test_rows_that_are_already_there_keep_their_tasks_also_through_a_restart(kept):
+    with agent_in_container("/disk", kept) as (site, one, rows):
+        rows.write_text("row\n")
+        task = site.launch(f"until [ -e data/go ]; do sleep 0.1; done; {ADD_ROW}", resources=(one,))
+        site.reaches(task, "TASK_RUNNING")
+
+        rows.unlink()
+        site.restart()
+        rows.with_name("go").touch()
+        site.reaches(task, "TASK_FINISHED")
+        assert rows.read_text() == "row\n"
+
+
+def test_a_new_root_in_a_directory_that_the_container_has_keeps_its_rows(kept, tmp_path):
+    with agent_in_container("/disks/new", kept, f"--volume={tmp_path}:/disks") as (site, one, _):
+        add_two_rows(site, one)
+    assert (tmp_path / "new/volumes/roles/dev/a/rows").read_text() == "row\nrow\n"
+
+
+@pytest.mark.parametrize("options", [[], ["--tmpfs=/work"]], ids=["layer", "memory"])
+def test_a_cluster_that_keeps_nothing_has_its_volumes(options):
+    with agent_in_container("/disk", *options) as (site, one, rows):
+        add_two_rows(site, one)
+        assert rows.read_text() == "row\nrow\n"
+
+
+def test_an_agent_on_a_host_creates_a_new_root(tmp_path):
+    with agent_with_disk(tmp_path / "new", "") as (site, one, rows):
+        add_two_rows(site, one)
+        assert rows.read_text() == "row\nrow\n"
