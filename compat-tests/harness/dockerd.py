@@ -60,10 +60,12 @@ def calls(name):
     return [arguments for arguments in found if name in arguments[:3]]
 
 
-def make_image(image=IMAGE, programs=(), trees=(), changes=(), socket=None, empty=()):
+def make_image(image=IMAGE, programs=(), trees=(), changes=(), socket=None, empty=(),
+               links=()):
     """Busybox, and these programs of the host with their libraries and these directories, at the same paths. `changes`: lines of a Dockerfile.
 
-    `empty` has the relative paths of empty files, or with a final slash of directories."""
+    `empty` has the relative paths of empty files, or with a final slash of directories.
+    `links` has pairs of a symbolic link's relative path and its target."""
     with tempfile.TemporaryDirectory(dir=SCRATCH) as root:
         directory_of_programs = pathlib.Path(root) / "bin"
         for directory in ("bin", "etc", "tmp"):
@@ -71,6 +73,9 @@ def make_image(image=IMAGE, programs=(), trees=(), changes=(), socket=None, empt
         for path in empty:
             os.makedirs(os.path.dirname(f"{root}/{path}"), exist_ok=True)
             pathlib.Path(root, path).touch()
+        for path, target in links:
+            os.makedirs(os.path.dirname(f"{root}/{path}"), exist_ok=True)
+            pathlib.Path(root, path).symlink_to(target)
         shutil.copy(BUSYBOX, directory_of_programs)
         for program in subprocess.run([BUSYBOX, "--list"], capture_output=True, text=True, check=True).stdout.split():
             if program != "busybox":

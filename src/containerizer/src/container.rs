@@ -98,7 +98,7 @@ pub(crate) struct Launch {
     /// What a Docker image says about GPUs.
     pub image: ImageConfig,
     /// The paths at which Docker makes anonymous volumes for the image.
-    pub image_volumes: Vec<String>,
+    pub image_volumes: docker::image_volumes::Declared,
     /// Set between the fork and the release. Dropping it ends the first process.
     pub release: Option<Release>,
     /// Set by the release.
@@ -114,7 +114,7 @@ impl Launch {
             resolved: None,
             isolated: ContainerLaunchInfo::default(),
             image: ImageConfig::default(),
-            image_volumes: Vec::new(),
+            image_volumes: Default::default(),
             release: None,
             refusal: Refusal::default(),
         }

@@ -18,6 +18,7 @@ pub(crate) mod executor;
 pub(crate) mod gpus;
 pub(crate) mod home;
 mod image;
+mod image_links;
 pub(crate) mod image_volumes;
 pub(crate) mod launch;
 pub(crate) mod resources;

@@ -41,12 +41,12 @@ impl Settings {
 
 async fn ping(socket: &str) -> Result<(), Unavailable> {
     // Podman has no containerd, and its `/version` is expensive.
-    let response = get(socket, "/_ping").await?.to_ascii_lowercase();
+    let response = ask(socket, "GET", "/_ping").await?.to_ascii_lowercase();
     if response.contains("\r\nlibpod-api-version:") {
         return Ok(());
     }
 
-    let response = get(socket, "/version").await?;
+    let response = ask(socket, "GET", "/version").await?;
     match response.split_once("\r\n\r\n") {
         Some((_, body)) if docker::lacks_containerd(body.as_bytes()) => {
             Err(Unavailable::Containerd)
@@ -56,7 +56,7 @@ async fn ping(socket: &str) -> Result<(), Unavailable> {
 }
 
 /// With HTTP/1.0, the response has no chunks, and ends with the connection.
-async fn get(socket: &str, path: &str) -> Result<String, Unavailable> {
+pub(super) async fn ask(socket: &str, method: &str, path: &str) -> Result<String, Unavailable> {
     let connected = UnixStream::connect(socket).await;
     let mut stream = connected.map_err(|error| Unavailable::Connect {
         socket: socket.to_owned(),
@@ -64,7 +64,7 @@ async fn get(socket: &str, path: &str) -> Result<String, Unavailable> {
     })?;
 
     // Any response counts, even if the connection then breaks.
-    let request = format!("GET {path} HTTP/1.0\r\nHost: docker\r\nConnection: close\r\n\r\n");
+    let request = format!("{method} {path} HTTP/1.0\r\nHost: docker\r\nConnection: close\r\n\r\n");
     let mut response = Vec::new();
     let _ = stream.write_all(request.as_bytes()).await;
     let _ = stream.take(MAX_RESPONSE).read_to_end(&mut response).await;

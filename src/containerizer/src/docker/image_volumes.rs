@@ -1,78 +1,204 @@
-//! Docker mounts an anonymous volume at each path that an image declares with `VOLUME`, unless
-//! another volume has exactly that path. Below a persistent volume, that keeps data out of it.
+//! Finds the anonymous volumes that Docker mounts over a container's persistent volumes.
+//!
+//! Docker makes one at each path that the image declares with `VOLUME`, unless another volume has
+//! exactly that path. It mounts the paths with fewer names first, and follows the image's links.
 
-use std::path::{Component, Path};
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use proto::json::{self, Value};
 use proto::mesos::Resource;
 
 use super::user::Image;
-use super::{Target, cli};
+use super::{Settings, Target, cli, image_links};
 use crate::Config;
 use crate::placement::{Obstacle, Placement, Placements, asked_path, site};
 
 /// Between two attempts, while the Docker daemon is down.
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 
-/// The mounted volumes that have an absolute path, each with that path.
-fn in_image(agent: &Config, placements: &[Placement]) -> Vec<(Resource, String)> {
-    let mounted = placements.iter().filter(|one| one.place.is_ok());
-    let found = mounted.filter_map(|one| {
-        match site::Target::parse(asked_path(&one.resource), Some(&agent.sandbox_directory)) {
-            Ok(site::Target::Image(path)) => Some((one.resource.clone(), path)),
-            Ok(site::Target::Sandbox(_)) | Err(_) => None,
+/// The `VOLUME`s of an image.
+#[derive(Debug, Default)]
+pub struct Declared {
+    image: String,
+    paths: Vec<PathBuf>,
+}
+
+impl Declared {
+    pub fn new(image: &str, paths: &[String]) -> Declared {
+        let paths = paths.iter().map(|path| Path::new("/").join(path));
+        let paths = paths.filter(|path| !path.components().any(|one| one == Component::ParentDir));
+        Declared {
+            image: image.to_owned(),
+            paths: paths.map(|path| path.components().collect()).collect(),
         }
+    }
+
+    /// Leaves out those at which the container has other volumes.
+    pub fn except(mut self, mount_points: &[PathBuf]) -> Declared {
+        self.paths.retain(|path| !mount_points.contains(path));
+        self
+    }
+}
+
+/// Where the container sees a persistent volume.
+struct View<'a> {
+    volume: &'a Resource,
+    /// Docker mounts the volume there, or the sandbox that has it.
+    mount_point: PathBuf,
+    /// Empty unless the volume is in the sandbox.
+    below: PathBuf,
+}
+
+impl View<'_> {
+    /// With equally many names, Docker's order is random.
+    fn may_precede(&self, declared: &Path) -> bool {
+        self.mount_point.iter().count() <= declared.iter().count()
+    }
+
+    /// The directory in the volume that an anonymous volume hides. Empty for the whole volume.
+    fn hidden_part(&self, declared: &Path, links: &BTreeMap<PathBuf, PathBuf>) -> Option<PathBuf> {
+        let part = |mount_point: &Path, declared: &Path| {
+            let path = mount_point.join(&self.below);
+            let is_above = path.starts_with(declared).then_some(Path::new(""));
+            Some(declared.strip_prefix(path).ok().or(is_above)?.to_owned())
+        };
+
+        // The image's links below the mount point are hidden, so the plain paths come first.
+        part(&self.mount_point, declared)
+            .or_else(|| part(links.get(&self.mount_point)?, links.get(declared)?))
+    }
+
+    fn covered_at(&self, declared: &Path, part: PathBuf) -> Option<Placement> {
+        let mut resource = self.volume.clone();
+        resource.disk.as_mut()?.volume.as_mut()?.container_path = declared.to_str()?.to_owned();
+        Some(Placement::new(resource, Err(Obstacle::ImageVolume(part))))
+    }
+}
+
+fn views<'a>(agent: &Config, placements: &'a [Placement]) -> Vec<View<'a>> {
+    let sandbox = &agent.sandbox_directory;
+    let mounted = placements.iter().filter(|one| one.place.is_ok());
+    let views = mounted.filter_map(|one| {
+        let target = site::Target::parse(asked_path(&one.resource), Some(sandbox));
+        let (mount_point, below) = match target.ok()? {
+            site::Target::Image(path) => (path.into(), PathBuf::new()),
+            site::Target::Sandbox(path) => (sandbox.clone(), path.into()),
+        };
+        Some(View {
+            volume: &one.resource,
+            mount_point,
+            below,
+        })
     });
-    found.collect()
+    views.collect()
 }
 
-fn covered_part(volume: &Resource, path: &str, declared: &str) -> Option<Placement> {
-    let part = Path::new(declared).strip_prefix(path).ok()?;
-    let mut names = part.components();
-    if part == Path::new("") || !names.all(|name| matches!(name, Component::Normal(_))) {
-        return None;
-    }
-
-    let obstacle = Obstacle::ImageVolume(part.to_owned());
-    let mut resource = volume.clone();
-    resource.disk.as_mut()?.volume.as_mut()?.container_path = declared.to_owned();
-    Some(Placement::new(resource, Err(obstacle)))
+/// What Docker's anonymous volumes do to a container's persistent ones.
+#[derive(Default)]
+pub struct Covered {
+    /// One for each hidden part of a volume.
+    pub parts: Vec<Placement>,
+    /// Set if further parts may be hidden.
+    pub doubt: Option<String>,
 }
 
-/// One placement for each part of a volume that Docker covers at one of the `declared` paths.
-pub fn covered(agent: &Config, placements: &[Placement], declared: &[String]) -> Vec<Placement> {
-    let mut covered = Vec::new();
-    for (volume, path) in in_image(agent, placements) {
-        let below = declared.iter();
-        covered.extend(below.filter_map(|below| covered_part(&volume, &path, below)));
+/// Looks into the image only if one of its volumes can be mounted after a persistent one.
+pub async fn covered(
+    agent: &Config,
+    settings: &Settings,
+    placements: &[Placement],
+    declared: Declared,
+) -> Covered {
+    let views = views(agent, placements);
+    let mount_points = Vec::from_iter(views.iter().map(|view| view.mount_point.clone()));
+    let Declared { image, mut paths } = declared.except(&mount_points);
+
+    paths.retain(|path| views.iter().any(|view| view.may_precede(path)));
+    if paths.is_empty() {
+        return Covered::default();
     }
-    covered
+
+    let links = image_links::resolve(settings, &image, [&paths[..], &mount_points].concat()).await;
+    let doubt = links.as_ref().err().map(|error| {
+        format!(
+            "The agent cannot read the image's symbolic links: {error}. If one leads a VOLUME of \
+             the image to a persistent volume, data written there is not kept."
+        )
+    });
+    let links = links.unwrap_or_default();
+
+    let mut parts = Vec::new();
+    for view in &views {
+        for path in paths.iter().filter(|path| view.may_precede(path)) {
+            let part = view.hidden_part(path, &links);
+            parts.extend(part.and_then(|part| view.covered_at(path, part)));
+        }
+    }
+    Covered { parts, doubt }
 }
 
 /// Finds the covered parts again after a restart. That only warns, so nothing waits for it.
 pub fn recover(agent: &Arc<Config>, target: &Target, placements: &Arc<Placements>) {
     let known = placements.get().unwrap_or_default();
-    if in_image(agent, &known).is_empty() {
+    if views(agent, &known).is_empty() {
         return;
     }
 
-    let (agent, target, placements) = (Arc::clone(agent), target.clone(), Arc::clone(placements));
+    let (agent, target) = (Arc::clone(agent), target.clone());
+    let placements = Arc::downgrade(placements);
     tokio::spawn(async move {
-        let declared = declared_by_container(&target).await;
-        placements.add(covered(&agent, &known, &declared));
+        let declared = declared_by_container(&target, &placements).await;
+        let covered = covered(&agent, &target.settings, &known, declared).await;
+        if let Some(placements) = placements.upgrade() {
+            placements.add(covered.parts);
+        }
     });
 }
 
-/// Docker describes a container's configuration in the same way as an image's.
-async fn declared_by_container(target: &Target) -> Vec<String> {
+/// Retries as long as the agent has the container, which owns the `placements`.
+async fn declared_by_container(target: &Target, placements: &Weak<Placements>) -> Declared {
     let inspect = target.settings.docker.inspect(&target.facts.name);
-    loop {
+    while placements.strong_count() > 0 {
         match cli::ask(&target.settings, &inspect).await {
             Ok(output) if output.result.is_ok() || output.not_found => {
-                return Image::parse(&output.text).unwrap_or_default().volumes;
+                return parse_container(&output.text).unwrap_or_default();
             }
             Ok(_) | Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
         }
     }
+    Declared::default()
+}
+
+fn text<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
+    match object {
+        Value::Object(members) => match members.get(name)? {
+            Value::String(text) => Some(text),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+fn parse_container(inspected: &str) -> Option<Declared> {
+    let Value::Array(found) = json::parse_value(inspected.as_bytes()).ok()? else {
+        return None;
+    };
+    let container @ Value::Object(members) = found.first()? else {
+        return None;
+    };
+    let Value::Array(mounts) = members.get("Mounts")? else {
+        return None;
+    };
+
+    let others = mounts
+        .iter()
+        .filter(|one| text(one, "Type") != Some("volume"));
+    let others = others.filter_map(|one| text(one, "Destination").map(PathBuf::from));
+
+    // Docker describes a container's configuration in the same way as an image's.
+    let declared = Declared::new(text(container, "Image")?, &Image::parse(inspected)?.volumes);
+    Some(declared.except(&Vec::from_iter(others)))
 }

@@ -9,12 +9,14 @@ use std::time::Instant;
 use proto::mesos::slave::ContainerConfig;
 
 use super::executor::Start;
-use super::{Target, gpus, image, stop, unprivileged, user, volumes};
+use super::image_volumes::{self, Covered, Declared};
+use super::{Settings, Target, gpus, image, stop, unprivileged, user, volumes};
 use crate::concurrency::blocking::{self, Dependency};
 use crate::concurrency::queues;
 use crate::container::Launch;
 use crate::isolator::Operation;
 use crate::isolators::volume_paths;
+use crate::placement::Placement;
 use crate::steps::volumes::admit_container;
 use crate::{Config, hooks, secrets};
 
@@ -80,7 +82,10 @@ pub async fn pull(agent: &Config, target: &Target, launch: &mut Launch) -> Resul
             );
         }
     }
-    launch.image_volumes = image.map(|image| image.volumes).unwrap_or_default();
+    if let Some(image) = image {
+        launch.image_volumes = Declared::new(&image.id, &image.volumes)
+            .except(&volumes::other_mount_points(agent, config));
+    }
     hooks::launch::post_fetch(&agent.modules.hooks, &target.id, config).await
 }
 
@@ -96,7 +101,7 @@ pub async fn prepare(
         std::mem::take(&mut launch.image),
     );
     let of_tasks = launch.request.task_volumes.clone();
-    let image_volumes = std::mem::take(&mut launch.image_volumes);
+    let docker = Arc::clone(&target.settings);
     let dependency = volume_paths::dependency(&agent.work_dir, Operation::Prepare(&config));
     let acquire = move || {
         settings
@@ -104,11 +109,36 @@ pub async fn prepare(
             .iter()
             .try_for_each(|gpus| gpus::allocate(gpus, &target, &config, &image))?;
         crate::isolators::host_paths::Creatable::new(&settings).mark_writable(&config);
-        let placed = volumes::mount(&settings, &target, &config, &of_tasks, &image_volumes)?;
+        let placed = volumes::mount(&settings, &target, &config, &of_tasks)?;
         Ok::<_, String>(placed)
     };
-    let placed = blocking::run_as("prepare", dependency, acquire).await??;
+    let mut placed = blocking::run_as("prepare", dependency, acquire).await??;
+
+    let declared = std::mem::take(&mut launch.image_volumes);
+    let covered = find_covered(agent, docker, placed.placements.clone(), declared).await?;
+    placed.placements.extend(covered.parts);
+    placed.notes.extend(covered.doubt);
     Ok(admit_container(agent, launch, placed).await?)
+}
+
+/// A kill does not wait for Docker. The search then goes on, to remove the container that it uses.
+async fn find_covered(
+    agent: &Arc<Config>,
+    settings: Arc<Settings>,
+    placements: Vec<Placement>,
+    declared: Declared,
+) -> Result<Covered, String> {
+    if placements.is_empty() {
+        return Ok(Covered::default());
+    }
+
+    let agent = Arc::clone(agent);
+    let search =
+        async move { image_volumes::covered(&agent, &settings, &placements, declared).await };
+    tokio::select! {
+        covered = tokio::spawn(search) => covered.map_err(|error| error.to_string()),
+        () = queues::cancelled() => Err("Container destroyed while examining its image".to_owned()),
+    }
 }
 
 /// Starts the executor, as a program or in a container. After an error, it does not run.

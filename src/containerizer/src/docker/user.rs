@@ -16,7 +16,7 @@ use crate::host::gpu::image::{ImageConfig, LABEL};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Image {
     /// `sha256:...`
-    id: String,
+    pub id: String,
     /// `1234`, `app`, `1234:5678`, or nothing.
     user: String,
     /// Its variables and labels, as far as GPUs need them.

@@ -3,7 +3,7 @@
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use linux::mounts::{self, Mount};
 use proto::mesos::slave::ContainerConfig;
@@ -72,9 +72,13 @@ fn impossible(reason: &str) -> Obstacle {
 
 /// Whether an option of `docker run` may mount something at `path`, above it or below it.
 fn may_mount_near(parameter: &Parameter, path: &str) -> bool {
+    parameter.key == "volumes-from" || mount_point(parameter).is_some_and(|at| overlap(at, path))
+}
+
+/// Where an option of `docker run` mounts something.
+fn mount_point(parameter: &Parameter) -> Option<&str> {
     let value = parameter.value.as_str();
-    let target = match parameter.key.as_str() {
-        "volumes-from" => return true,
+    match parameter.key.as_str() {
         "volume" => value.split(':').nth(1).or(Some(value)),
         "tmpfs" => value.split(':').next(),
         "mount" => value.split(',').find_map(|field| {
@@ -82,18 +86,31 @@ fn may_mount_near(parameter: &Parameter, path: &str) -> bool {
             matches!(key, "target" | "dst" | "destination").then_some(value)
         }),
         _ => None,
-    };
-    target.is_some_and(|target| overlap(target, path))
+    }
+}
+
+/// Where the container has its sandbox, and the volumes that are not persistent ones.
+pub fn other_mount_points(agent: &Config, config: &ContainerConfig) -> Vec<PathBuf> {
+    let of_task = config.task_info.iter().flat_map(|task| &task.container);
+    let infos = of_task.chain(&config.container_info);
+    let volumes = infos.flat_map(|info| &info.volumes);
+    let volumes = volumes.map(|volume| volume.container_path.as_str());
+
+    let options = image::docker_info(config).into_iter();
+    let options = options.flat_map(|info| &info.parameters);
+
+    let paths = volumes.chain(options.filter_map(mount_point));
+    let paths = paths.map(|path| agent.sandbox_directory.join(path));
+    paths.chain([agent.sandbox_directory.clone()]).collect()
 }
 
 /// Mounts the volumes in the sandbox, and adds those with an absolute path to the options of
-/// `docker run`. `image_volumes` are the paths that the image declares as volumes. Blocks.
+/// `docker run`. Blocks.
 pub fn mount(
     agent: &Config,
     target: &Target,
     config: &ContainerConfig,
     of_tasks: &[Resource],
-    image_volumes: &[String],
 ) -> Result<Placed, Error> {
     let obstacles = obstacles(agent, target, config);
     let site = volumes::site(agent, config, Some(&obstacles));
@@ -117,8 +134,6 @@ pub fn mount(
     let parameters = parameters.collect();
     target.facts.volume_parameters.get_or_init(|| parameters);
 
-    let covered = super::image_volumes::covered(agent, &placements, image_volumes);
-    placements.extend(covered);
     Ok(Placed {
         notes,
         ..Placed::of_executor(&site, placements)

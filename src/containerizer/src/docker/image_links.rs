@@ -1,0 +1,99 @@
+//! Resolves the symbolic links in paths of a Docker image, as Docker does for mount points.
+//!
+//! Only Docker can look into an image, through a container that never runs. Its client would copy
+//! a whole directory for that, so this asks the daemon's socket.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE};
+use proto::json::{self, Value};
+
+use super::{Settings, availability, cli};
+use crate::error::Error;
+
+const STAT_HEADER: &str = "X-Docker-Container-Path-Stat";
+const STAT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The real path of each of `paths`. They need not exist.
+pub async fn resolve(
+    settings: &Settings,
+    image: &str,
+    paths: Vec<PathBuf>,
+) -> Result<BTreeMap<PathBuf, PathBuf>, Error> {
+    // With such a name, the next agent removes the container as an orphan if this one does not.
+    let name = docker::container_name(&uuid::Uuid::new_v4().to_string());
+    let created = cli::run(settings, &settings.docker.create(&name, image)).await?;
+    created.result?;
+
+    let resolved = resolve_in(&settings.docker.socket, &name, paths).await;
+
+    let removed = cli::run(settings, &settings.docker.remove(&name)).await;
+    if let Err(error) = removed.and_then(|output| output.result) {
+        tracing::warn!("Failed to remove container {name}: {error}");
+    }
+    resolved
+}
+
+async fn resolve_in(
+    socket: &str,
+    container: &str,
+    paths: Vec<PathBuf>,
+) -> Result<BTreeMap<PathBuf, PathBuf>, Error> {
+    let mut resolved = BTreeMap::new();
+    for path in paths {
+        let mut real = PathBuf::from("/");
+        for name in path.iter().skip(1) {
+            real.push(name);
+            real = follow(socket, container, &real).await?.unwrap_or(real);
+        }
+        resolved.insert(path, real);
+    }
+
+    // A missing container, or a proxy without this route, looks like a missing path.
+    match follow(socket, container, Path::new("/")).await? {
+        Some(_) => Ok(resolved),
+        None => Err(Error::program("Docker does not show the image's files")),
+    }
+}
+
+/// Where the last name of `path` leads. `None` if it does not exist.
+async fn follow(socket: &str, container: &str, path: &Path) -> Result<Option<PathBuf>, Error> {
+    let query = libprocess::http::percent_encode(&path.to_string_lossy());
+    let route = format!("/containers/{container}/archive?path={query}");
+    let response = tokio::time::timeout(STAT_TIMEOUT, availability::ask(socket, "HEAD", &route));
+    let response = response
+        .await
+        .map_err(|_| Error::timed_out("Docker does not respond"))?
+        .map_err(|error| Error::program(error.to_string()))?;
+
+    let status = response.lines().next().unwrap_or_default();
+    if status.split(' ').nth(1) == Some("404") {
+        return Ok(None);
+    }
+
+    match link_target(&response) {
+        Some(target) if target.starts_with('/') => Ok(Some(target.into())),
+        Some(_) => Ok(Some(path.to_owned())),
+        None => Err(Error::program(format!("Docker responds with '{status}'"))),
+    }
+}
+
+/// Docker has resolved it completely. It is empty unless the file is a link.
+fn link_target(response: &str) -> Option<String> {
+    let mut headers = response.lines().filter_map(|line| line.split_once(':'));
+    let (_, value) = headers.find(|(name, _)| name.eq_ignore_ascii_case(STAT_HEADER))?;
+
+    // Docker and Podman use different alphabets.
+    let value = value.trim();
+    let stat = STANDARD.decode(value).or_else(|_| URL_SAFE.decode(value));
+    let Value::Object(stat) = json::parse_value(&stat.ok()?).ok()? else {
+        return None;
+    };
+    match stat.get("linkTarget")? {
+        Value::String(target) => Some(target.clone()),
+        _ => None,
+    }
+}
