@@ -11,8 +11,8 @@
 //!
 //! What must be durable first: an executor's status update is appended to `task.updates` (`Effect::Store`), and
 //! only after `Event::Stored` it is forwarded to the master and acknowledged to the executor. A task is sent to
-//! its executor, and an executor launched, only after their checkpoints are stored. `agent/overdue_writes.rs` and
-//! `agent/stalled_launches.rs` limit these waits.
+//! its executor, and an executor launched, only after their checkpoints are stored.
+//! `agent/overdue_writes.rs` and `agent/stalled_launches.rs` limit these waits.
 //!
 //! Upstream: src/slave/slave.cpp.
 

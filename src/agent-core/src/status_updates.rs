@@ -7,7 +7,8 @@
 //! While paused nothing is sent; resuming sends every head at once. The acknowledgement of a terminal update ends
 //! the stream. The manager neither writes nor sends: its answers say what to do.
 //!
-//! A write that is overdue no longer holds up its stream, except that the stream ends only once all is written.
+//! A write that is overdue no longer holds up its stream, except that the stream ends only once all
+//! is written.
 //!
 //! Upstream: src/slave/task_status_update_manager.cpp.
 
@@ -61,7 +62,8 @@ pub enum Acknowledged {
     Store(Box<Write>),
     /// Nothing is to be written; call [`TaskStatusUpdateManager::acknowledgement_stored`] at once.
     Durable,
-    /// It was for the update of [`TaskStatusUpdateManager::hold_for_later_task`]; nothing is to be done.
+    /// It was for the update of [`TaskStatusUpdateManager::hold_for_later_task`]; nothing is to be
+    /// done.
     OfLaterTask,
 }
 
@@ -117,16 +119,25 @@ struct Stream {
 
 impl Stream {
     fn bytes(&self) -> usize {
-        self.pending.iter().map(|pending| pending.update.encoded_len()).chain(self.unwritten.values().copied()).sum()
+        self.pending
+            .iter()
+            .map(|pending| pending.update.encoded_len())
+            .chain(self.unwritten.values().copied())
+            .sum()
     }
 
     fn is_ending(&self) -> bool {
-        self.acknowledging && self.pending.front().is_some_and(|head| is_terminal(head.update.status.state))
+        self.acknowledging
+            && self
+                .pending
+                .front()
+                .is_some_and(|head| is_terminal(head.update.status.state))
     }
 
     /// What the master is to acknowledge next.
     fn next_to_send(&self) -> Option<&StatusUpdate> {
-        // An end that is acknowledged already could be taken for that of the next task with this ID.
+        // An end that is acknowledged already could be taken for that of the next task with this
+        // ID.
         if self.is_ending() {
             return self.of_later_task.as_deref().filter(|_| self.end_is_overdue);
         }
@@ -218,7 +229,12 @@ impl TaskStatusUpdateManager {
         stream.remember(uuid);
         stream.terminal_received |= ends;
         self.bytes += update.encoded_len();
-        stream.pending.push_back(Pending { uuid, update: update.clone(), durable: false, overdue: false });
+        stream.pending.push_back(Pending {
+            uuid,
+            update: update.clone(),
+            durable: false,
+            overdue: false,
+        });
         let record = StatusUpdateRecord {
             r#type: status_update_record::Type::Update as i32,
             update: Some(update.clone()),
@@ -246,15 +262,33 @@ impl TaskStatusUpdateManager {
     }
 
     /// As [`Self::stored`], but the write is still to come.
-    pub fn update_is_overdue(&mut self, now: Time, framework: &FrameworkId, task: &TaskId, uuid: Uuid) -> Option<StatusUpdate> {
-        self.stop_waiting(now, &(framework.clone(), task.clone()), uuid, |pending| pending.overdue = true)
+    pub fn update_is_overdue(
+        &mut self,
+        now: Time,
+        framework: &FrameworkId,
+        task: &TaskId,
+        uuid: Uuid,
+    ) -> Option<StatusUpdate> {
+        self.stop_waiting(now, &(framework.clone(), task.clone()), uuid, |pending| {
+            pending.overdue = true
+        })
     }
 
-    fn stop_waiting(&mut self, now: Time, key: &Key, uuid: Uuid, mark: fn(&mut Pending)) -> Option<StatusUpdate> {
+    fn stop_waiting(
+        &mut self,
+        now: Time,
+        key: &Key,
+        uuid: Uuid,
+        mark: fn(&mut Pending),
+    ) -> Option<StatusUpdate> {
         let stream = self.streams.get_mut(key)?;
         let at = stream.pending.iter().position(|pending| pending.uuid == uuid)?;
         mark(stream.pending.get_mut(at)?);
-        if at == 0 && stream.retry.is_none() { self.send_head(now, key, RETRY_INTERVAL_MIN) } else { None }
+        if at == 0 && stream.retry.is_none() {
+            self.send_head(now, key, RETRY_INTERVAL_MIN)
+        } else {
+            None
+        }
     }
 
     /// The framework has seen the head. The errors are upstream's texts, for the log.
@@ -270,7 +304,12 @@ impl TaskStatusUpdateManager {
                 "Cannot find the task status update stream for task {task} of framework {framework}"
             ));
         };
-        if stream.end_is_overdue && stream.of_later_task.take_if(|later| later.uuid == Some(uuid.to_bytes())).is_some() {
+        if stream.end_is_overdue
+            && stream
+                .of_later_task
+                .take_if(|later| later.uuid == Some(uuid.to_bytes()))
+                .is_some()
+        {
             self.clear_retry(&key);
             return Ok(Acknowledged::OfLaterTask);
         }
@@ -279,7 +318,11 @@ impl TaskStatusUpdateManager {
                 "Unexpected task status update acknowledgment (UUID: {uuid}) for task {task} of framework {framework}"
             ));
         };
-        if stream.acknowledging || stream.acknowledged.contains(&uuid) || head.uuid != uuid || !head.may_be_sent() {
+        if stream.acknowledging
+            || stream.acknowledged.contains(&uuid)
+            || head.uuid != uuid
+            || !head.may_be_sent()
+        {
             return Err("Duplicate task status acknowledgement".to_owned());
         }
         stream.acknowledging = true;
@@ -304,8 +347,15 @@ impl TaskStatusUpdateManager {
         self.streams.get_mut(&(framework.clone(), task.clone()))?.of_later_task.take()
     }
 
-    /// The acknowledgement of the head no longer waits for its write. Returns the next update, now in flight.
-    pub fn acknowledgement_is_overdue(&mut self, now: Time, framework: &FrameworkId, task: &TaskId, uuid: Uuid) -> Option<StatusUpdate> {
+    /// The acknowledgement of the head no longer waits for its write. Returns the next update, now
+    /// in flight.
+    pub fn acknowledgement_is_overdue(
+        &mut self,
+        now: Time,
+        framework: &FrameworkId,
+        task: &TaskId,
+        uuid: Uuid,
+    ) -> Option<StatusUpdate> {
         let key = (framework.clone(), task.clone());
         let stream = self.streams.get_mut(&key)?;
         if !stream.is_ending() {
@@ -346,9 +396,17 @@ impl TaskStatusUpdateManager {
         if terminated {
             let stream = self.streams.remove(&key)?;
             self.bytes = self.bytes.saturating_sub(stream.bytes());
-            return Some(Advanced { terminated, forward: None, of_later_task: stream.of_later_task });
+            return Some(Advanced {
+                terminated,
+                forward: None,
+                of_later_task: stream.of_later_task,
+            });
         }
-        Some(Advanced { terminated, forward: self.send_head(now, &key, RETRY_INTERVAL_MIN), of_later_task: None })
+        Some(Advanced {
+            terminated,
+            forward: self.send_head(now, &key, RETRY_INTERVAL_MIN),
+            of_later_task: None,
+        })
     }
 
     /// Heads that have waited long enough, in flight again.
@@ -403,7 +461,12 @@ impl TaskStatusUpdateManager {
                 stream.acknowledged.insert(uuid);
                 stream.terminated |= is_terminal(update.status.state);
             } else {
-                stream.pending.push_back(Pending { uuid, update: update.clone(), durable: true, overdue: false });
+                stream.pending.push_back(Pending {
+                    uuid,
+                    update: update.clone(),
+                    durable: true,
+                    overdue: false,
+                });
             }
         }
         if !stream.terminated {

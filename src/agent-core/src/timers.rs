@@ -89,7 +89,8 @@ impl Timers {
         self.insert(at, timer, None)
     }
 
-    /// Sets a deadline against an executor or a disk, which the agent's own delays extend. The ID is that of its first step.
+    /// Sets a deadline against an executor or a disk, which the agent's own delays extend. The ID
+    /// is that of its first step.
     pub(crate) fn count_down(&mut self, now: Time, timeout: Duration, timer: Timer) -> TimerId {
         let mut countdown = Countdown::new(timeout);
         let step = countdown.next_step(Duration::ZERO).unwrap_or(Duration::ZERO);

@@ -574,7 +574,8 @@ fn a_container_does_not_get_the_volume_of_a_task_that_was_killed_before_its_laun
 /// From now on, no write of resources finishes. Other writes do.
 fn block_resources(world: &mut World, change: impl FnOnce(&mut World)) {
     world.hold_stores = true;
-    world.store_error = Some("Failed to create the persistent volume: No space left on device".to_owned());
+    world.store_error =
+        Some("Failed to create the persistent volume: No space left on device".to_owned());
     change(world);
     world.hold_stores = false;
 }
@@ -583,7 +584,12 @@ fn block_resources(world: &mut World, change: impl FnOnce(&mut World)) {
 fn a_create_that_keeps_failing_drops_only_the_launch_on_its_volume() {
     let mut world = World::registered(world::config());
     create(&mut world, volume("good", "r"));
-    block_resources(&mut world, |world| assert_eq!(create(world, volume("bad", "r")), OperationState::OperationPending));
+    block_resources(&mut world, |world| {
+        assert_eq!(
+            create(world, volume("bad", "r")),
+            OperationState::OperationPending
+        )
+    });
 
     world.master_says(run_on_volume("F", "bad"));
     world.master_says(run_on_volume("F", "good"));
@@ -594,10 +600,17 @@ fn a_create_that_keeps_failing_drops_only_the_launch_on_its_volume() {
     let before = world.sent.len();
     world.advance(Duration::from_secs(1));
     let dropped = world.sent[before..].iter().find_map(|(_, message)| match message {
-        OutgoingMessage::StatusUpdate(message) if message.update.status.task_id.value == "bad" => Some(&message.update.status),
+        OutgoingMessage::StatusUpdate(message) if message.update.status.task_id.value == "bad" => {
+            Some(&message.update.status)
+        }
         _ => None,
     });
-    assert!(dropped.unwrap().message().contains("Failed to create the persistent volume: No space left on device"));
+    assert!(
+        dropped
+            .unwrap()
+            .message()
+            .contains("Failed to create the persistent volume: No space left on device")
+    );
 
     world.release_stores();
     assert_eq!(statuses(&world, before).pop().unwrap().state(), OperationState::OperationFinished);
@@ -608,11 +621,18 @@ fn a_create_that_keeps_failing_drops_only_the_launch_on_its_volume() {
 fn a_launch_waits_for_a_reservation_only_if_the_stored_part_is_used_up() {
     let mut world = World::registered(world::config());
     perform(&mut world, reserve(1.0).operation_info);
-    block_resources(&mut world, |world| assert_eq!(perform(world, reserve(1.0).operation_info), OperationState::OperationPending));
+    block_resources(&mut world, |world| {
+        assert_eq!(
+            perform(world, reserve(1.0).operation_info),
+            OperationState::OperationPending
+        )
+    });
 
     world.master_says(run("first"));
     world.master_says(run("second"));
-    assert!(world.container_of("F", "first").is_some() && world.container_of("F", "second").is_none());
+    assert!(
+        world.container_of("F", "first").is_some() && world.container_of("F", "second").is_none()
+    );
     world.release_stores();
     assert!(world.container_of("F", "second").is_some());
 }

@@ -45,16 +45,40 @@ pub(crate) fn directories(path: &Path) -> Vec<String> {
 }
 
 /// Reads everything but the ended executors, which are left to a [`HistoryReader`]. Blocks. An error ends the agent.
-pub fn recover(config: &Config, runtime_dir: &Path, health: &storage::Health) -> Result<RecoveredState, String> {
+pub fn recover(
+    config: &Config,
+    runtime_dir: &Path,
+    health: &storage::Health,
+) -> Result<RecoveredState, String> {
     let (work_dir, runtime_dir) = (PathBuf::from(&config.work_dir), runtime_dir.to_owned());
     let observer = health.resources.clone();
-    read(Reader { work_dir, runtime_dir, strict: config.strict, repairs: true, errors: 0, observer }, Some(&config.info))
+    read(
+        Reader {
+            work_dir,
+            runtime_dir,
+            strict: config.strict,
+            repairs: true,
+            errors: 0,
+            observer,
+        },
+        Some(&config.info),
+    )
 }
 
 /// Reads everything and changes nothing: another agent may be at work there.
 pub fn inspect(work_dir: &str, runtime_dir: &str) -> Result<RecoveredState, String> {
     let observer = storage::Observer::default();
-    read(Reader { work_dir: work_dir.into(), runtime_dir: runtime_dir.into(), strict: true, repairs: false, errors: 0, observer }, None)
+    read(
+        Reader {
+            work_dir: work_dir.into(),
+            runtime_dir: runtime_dir.into(),
+            strict: true,
+            repairs: false,
+            errors: 0,
+            observer,
+        },
+        None,
+    )
 }
 
 /// Whether an executor may still run.

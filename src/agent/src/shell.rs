@@ -181,7 +181,13 @@ impl Shell {
         let own_inputs = inputs.downgrade();
         let handle = Handle { inputs, state, ids: Arc::new(AtomicU64::new(1)) };
         let recovered: &[_] = if let Event::Recovered(state) = &parts.first { &state.resources } else { &[] };
-        let storage = Storage::start(&parts.work_dir, &parts.owner, &parts.health, recovered, answered.clone())?;
+        let storage = Storage::start(
+            &parts.work_dir,
+            &parts.owner,
+            &parts.health,
+            recovered,
+            answered.clone(),
+        )?;
         // The channel was made just now.
         let _ = answered.send(parts.first);
         let shell = Self {

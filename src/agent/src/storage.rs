@@ -71,7 +71,10 @@ impl Storage {
             let (disk, done) = (WorkDirectory { writer, reserve: Arc::clone(&reserve) }, done.clone());
             std::thread::Builder::new().name(name.to_owned()).spawn(move || serve(&inbox, disk, &done)).map(|_| orders)
         };
-        Ok(Self { orders: start("checkpoints", &health.checkpoints)?, resources: start("resources", &health.resources)? })
+        Ok(Self {
+            orders: start("checkpoints", &health.checkpoints)?,
+            resources: start("resources", &health.resources)?,
+        })
     }
 
     /// Makes writes durable, in order.
@@ -184,7 +187,12 @@ fn downgrade(list: &mut [mesos::Resource]) {
 }
 
 impl Writer {
-    fn new(work_dir: &str, owner: Arc<Owner>, observer: Observer, recovered: &[mesos::Resource]) -> Self {
+    fn new(
+        work_dir: &str,
+        owner: Arc<Owner>,
+        observer: Observer,
+        recovered: &[mesos::Resource],
+    ) -> Self {
         Self {
             work_dir: work_dir.to_owned(),
             meta: paths::meta(work_dir),
@@ -274,7 +282,14 @@ impl Writer {
             }
             Write::Resources { resources, operations } => {
                 let mut previous = self.resources.borrow_mut();
-                resources::write(Path::new(&self.work_dir), Path::new(&self.meta), &previous, resources, operations, &self.observer)?;
+                resources::write(
+                    Path::new(&self.work_dir),
+                    Path::new(&self.meta),
+                    &previous,
+                    resources,
+                    operations,
+                    &self.observer,
+                )?;
                 previous.clone_from(resources);
                 Ok(())
             }

@@ -172,7 +172,12 @@ pub(crate) const TABLE: &[Row] = &[
         old_names: &["posix/disk"],
         ..Row::new("disk/du", |c| {
             let interval = c.config.disk_watch_interval.to_std();
-            created(disk_du::DiskDu::new(&c.config.work_dir, &c.config.runtime_dir, interval, c.config.enforce_disk_quota)?)
+            created(disk_du::DiskDu::new(
+                &c.config.work_dir,
+                &c.config.runtime_dir,
+                interval,
+                c.config.enforce_disk_quota,
+            )?)
         })
     },
     Row {

@@ -203,7 +203,8 @@ impl Volumes {
     }
 
     /// Like `publish`, for a volume that somebody else made and attached; `given` says how it is used, unless it is in use.
-    /// If the plugin keeps refusing a writable mount, a reader gets a read-only one. Returns where it is mounted.
+    /// If the plugin keeps refusing a writable mount, a reader gets a read-only one. Returns where
+    /// it is mounted.
     pub async fn publish_given(&self, volume: &str, given: VolumeState, is_reader: bool) -> Result<PathBuf> {
         if !is_usable(volume) {
             return other(format!("'{volume}' cannot be the id of a volume"));

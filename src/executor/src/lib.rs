@@ -11,8 +11,8 @@
 //! * [`checks`]: health checks and checks of a task. [`agent_api`]: containers that the agent starts for an executor.
 //!
 //! One executor process stays resident per task, so there is no runtime here: one thread, one `poll` loop
-//! ([`net::wait`]), no more memory than the protocol needs. In the three programs, log lines and other writes to the
-//! sandbox go through [`guards::sandbox_writer`], because a sandbox can hang.
+//! ([`net::wait`]), no more memory than the protocol needs. In the three programs, log lines and
+//! other writes to the sandbox go through [`guards::sandbox_writer`], because a sandbox can hang.
 //!
 //! Upstream: `src/exec/exec.cpp`, `src/executor/{executor,v0_v1executor}.cpp`,
 //! `src/launcher/{executor,default_executor,docker_executor}.cpp`, `src/checks`.

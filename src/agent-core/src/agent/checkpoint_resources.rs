@@ -63,7 +63,9 @@ impl Agent {
         if self.resource_changes.is_empty() {
             return None;
         }
-        self.resource_changes.awaited(&needed(), || self.resources_in_use().sum::<Resources>().unallocated())
+        self.resource_changes.awaited(&needed(), || {
+            self.resources_in_use().sum::<Resources>().unallocated()
+        })
     }
 
     /// Lets the tasks go on that waited for this write, if it was one of resources.

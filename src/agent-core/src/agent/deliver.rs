@@ -28,7 +28,8 @@ pub(crate) struct DeliveryId {
 }
 
 impl Agent {
-    /// Writes first, changes the container's resources, checks the volumes, gives a new executor its time, then sends.
+    /// Writes first, changes the container's resources, checks the volumes, gives a new executor
+    /// its time, then sends.
     pub(super) fn start_delivery(
         &mut self,
         executor: &Executor,
@@ -126,7 +127,8 @@ impl Agent {
         }
     }
 
-    /// An executor gets its tasks in the order of their launches, so none passes a check of volumes.
+    /// An executor gets its tasks in the order of their launches, so none passes a check of
+    /// volumes.
     fn take_ready_delivery(&mut self, container: &ContainerId) -> Option<Delivery> {
         let deliveries = &mut self.executor_of_container_mut(container)?.deliveries;
         let mut free = deliveries.iter().take_while(|(_, one)| !one.is_checking);

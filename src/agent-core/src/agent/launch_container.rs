@@ -156,7 +156,12 @@ impl Agent {
     }
 
     /// The sandbox or the checkpoints could not be made, so the executor never was.
-    pub(super) fn sandbox_failed(&mut self, failed: &Executor, launch_executor: Option<bool>, error: &str) {
+    pub(super) fn sandbox_failed(
+        &mut self,
+        failed: &Executor,
+        launch_executor: Option<bool>,
+        error: &str,
+    ) {
         let Executor { framework: id, id: executor, container, .. } = failed;
         self.close_launch(container);
         self.abandoned.container_exited(container);

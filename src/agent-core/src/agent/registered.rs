@@ -93,8 +93,8 @@ impl Agent {
 
     /// Tells the master what the agent offers beyond its registration; agents with resource providers always do.
     ///
-    /// It also confirms a reregistration, which must not wait for a disk: until then, the master takes each dropped
-    /// launch for an earlier task, and asks about it again.
+    /// It also confirms a reregistration, which must not wait for a disk: until then, the master
+    /// takes each dropped launch for an earlier task, and asks about it again.
     pub(super) fn send_update_slave(&mut self) {
         let provider = capability::Type::ResourceProvider as i32;
         let speaks = self.capabilities.iter().any(|c| c.r#type == Some(provider));

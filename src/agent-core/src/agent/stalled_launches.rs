@@ -1,16 +1,17 @@
 //! Launches wait for the disk only for a limited time, and are then dropped with the cause.
 //!
-//! | A launch waits for | It is dropped |
-//! |---|---|
-//! | its turn, its checkpoint, or the removal of an old directory | while the checkpoint lane stalls |
-//! | the checkpoint of its executor's address, or of an earlier task's end | then too, or if that write keeps failing |
-//! | the write of its reservations and volumes | if that takes too long |
+//! * One that waits for its turn, its checkpoint, or the removal of an old directory is dropped
+//!   while the checkpoint lane stalls.
+//! * One that waits for the checkpoint of its executor's address, or of an earlier task's end, is
+//!   dropped then too, or if that write keeps failing.
+//! * One that waits for the write of its reservations and volumes is dropped if that takes too
+//!   long.
 //!
-//! The lane *stalls* if it has had work for the whole timeout, and has answered nothing. A slow disk
-//! with a long queue keeps answering, and an idle one has no work.
+//! The lane *stalls* if it has had work for the whole timeout, and has answered nothing. A slow
+//! disk with a long queue keeps answering, and an idle one has no work.
 //!
-//! A dropped launch never starts: nothing waits for its write any more, and a restarted agent starts
-//! no task from a checkpoint.
+//! A dropped launch never starts: nothing waits for its write any more, and a restarted agent
+//! starts no task from a checkpoint.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -69,7 +69,14 @@ fn an_update_is_in_flight_only_when_it_is_stored_and_the_first() {
     assert_eq!(manager.stored(START, &framework, &task, uuid(1)), Some(running(1)));
     assert_eq!(accept(&mut manager, &running(2)), None, "the first is in flight");
     let advanced = acknowledge(&mut manager, 1);
-    assert_eq!(advanced, Advanced { terminated: false, forward: Some(running(2)), of_later_task: None });
+    assert_eq!(
+        advanced,
+        Advanced {
+            terminated: false,
+            forward: Some(running(2)),
+            of_later_task: None
+        }
+    );
     manager.check().unwrap();
 }
 

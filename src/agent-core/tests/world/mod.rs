@@ -245,10 +245,12 @@ impl World {
         RequestId(self.requests)
     }
 
-    /// An update is not acknowledged while it is being written, and is forwarded only if a write is overdue.
+    /// An update is not acknowledged while it is being written, and is forwarded only if a write is
+    /// overdue.
     fn must_be_durable(&self, message: &OutgoingMessage) {
         let name = match message {
-            OutgoingMessage::StatusUpdate(_) if self.now.since(self.held_since) >= Duration::from_secs(30) => return,
+            OutgoingMessage::StatusUpdate(_)
+                if self.now.since(self.held_since) >= Duration::from_secs(30) => return,
             OutgoingMessage::StatusUpdate(m) => update_name(&m.update),
             OutgoingMessage::StatusUpdateAcknowledgement(m) => {
                 (m.framework_id.value.clone(), m.task_id.value.clone(), m.uuid.to_vec())
@@ -278,7 +280,12 @@ impl World {
                 writes.into_iter().for_each(|write| self.disk.write(write));
                 if self.hold_stores {
                     self.held.push(ticket);
-                    return self.store_error.clone().map(|error| Event::StoreHeld { ticket, error }).into_iter().collect();
+                    return self
+                        .store_error
+                        .clone()
+                        .map(|error| Event::StoreHeld { ticket, error })
+                        .into_iter()
+                        .collect();
                 }
                 vec![Event::Stored { ticket, result: Ok(()) }]
             }

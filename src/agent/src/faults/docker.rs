@@ -102,7 +102,8 @@ async fn follow(handle: Handle, settings: Settings, outage: watch::Sender<Outage
     while super::is_running(&handle) {
         tokio::time::sleep(INTERVAL).await;
 
-        // Without tasks, an operator may have stopped Docker, and a connection could start it again.
+        // Without tasks, an operator may have stopped Docker, and a connection could start it
+        // again.
         let has_tasks = docker_tasks(&handle.state()).next().is_some();
         let result = if has_tasks {
             settings.ping().await

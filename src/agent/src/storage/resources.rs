@@ -107,9 +107,16 @@ fn read(path: &Path) -> Result<Checkpoint, WriteError> {
 }
 
 /// A new volume must not get the data of a destroyed one whose deletion has failed.
-fn wipe_reused(work_dir: &Path, undeleted: &[Resource], wanted: &HashSet<PathBuf>, observer: &Observer) -> Result<(), WriteError> {
+fn wipe_reused(
+    work_dir: &Path,
+    undeleted: &[Resource],
+    wanted: &HashSet<PathBuf>,
+    observer: &Observer,
+) -> Result<(), WriteError> {
     let mut reused = volumes(work_dir, undeleted).filter(|(path, _)| wanted.contains(path));
-    reused.try_for_each(|(path, volume)| wipe(&path, volume, observer).and_then(|()| create(work_dir, &path, volume, observer)))
+    reused.try_for_each(|(path, volume)| {
+        wipe(&path, volume, observer).and_then(|()| create(work_dir, &path, volume, observer))
+    })
 }
 
 /// Takes the volumes that are not `known` out of the checkpoint, and leaves their files.
@@ -146,7 +153,13 @@ fn save_old(path: &Path, resources: &[Resource], what: &str) -> Result<(), Write
 }
 
 /// Makes files and volumes what `state` says, which deletes the other volumes of `before`. May be repeated after a failure at any step.
-pub fn change(work_dir: &Path, files: &Files, before: &[Resource], state: &ResourceState, observer: &Observer) -> Result<(), WriteError> {
+pub fn change(
+    work_dir: &Path,
+    files: &Files,
+    before: &[Resource],
+    state: &ResourceState,
+    observer: &Observer,
+) -> Result<(), WriteError> {
     save_state(&files.target, state, observer)?;
     save_old(&files.old_target, &state.resources, "checkpoint resources target")?;
     let undeleted = sync_volumes(work_dir, before, &state.resources, observer)?;
@@ -214,11 +227,18 @@ fn has_disk(volume: &Resource) -> bool {
 }
 
 /// Returns the volumes that could not be deleted.
-fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource], observer: &Observer) -> Result<Vec<Resource>, WriteError> {
+fn sync_volumes(
+    work_dir: &Path,
+    before: &[Resource],
+    now: &[Resource],
+    observer: &Observer,
+) -> Result<Vec<Resource>, WriteError> {
     // Unchanged volumes are not accessed. A disk that hangs would block every operation, and a new
     // directory in place of a missing one would let a task start without its data.
     let unchanged = paths(work_dir, before);
-    volumes(work_dir, now).filter(|(path, _)| !unchanged.contains(path)).try_for_each(|(path, volume)| create(work_dir, &path, volume, observer))?;
+    volumes(work_dir, now)
+        .filter(|(path, _)| !unchanged.contains(path))
+        .try_for_each(|(path, volume)| create(work_dir, &path, volume, observer))?;
     observer.volumes_created();
     let kept: Vec<PathBuf> = volumes(work_dir, now).map(|(path, _)| path).collect();
     let mut undeleted = Vec::new();
@@ -234,7 +254,12 @@ fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource], observer
     Ok(undeleted)
 }
 
-fn create(work_dir: &Path, path: &Path, volume: &Resource, observer: &Observer) -> Result<(), WriteError> {
+fn create(
+    work_dir: &Path,
+    path: &Path,
+    volume: &Resource,
+    observer: &Observer,
+) -> Result<(), WriteError> {
     if !has_disk(volume) {
         observer.begin(Access::WorkDirectory);
         return make_directory(work_dir, path);
@@ -265,7 +290,8 @@ fn wipe(path: &Path, volume: &Resource, observer: &Observer) -> Result<(), Write
     tracing::info!("Deleting persistent volume at '{}'", path.display());
     observer.begin(Access::Deletion);
     let wiped = if is_mount(volume) { containerizer::empty_directory(path) } else { containerizer::remove_directory(path) };
+    let what = format!("remove the persistent volume at '{}'", path.display());
     wiped
-        .map_err(|error| failed(&format!("remove the persistent volume at '{}'", path.display()), &error))
+        .map_err(|error| failed(&what, &error))
         .inspect_err(|error| observer.deletion_failed(path, error))
 }

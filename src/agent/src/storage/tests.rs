@@ -227,7 +227,14 @@ fn a_volume_that_cannot_be_deleted_holds_back_only_its_own_reuse() {
 async fn whoever_waits_finds_all_that_was_ordered() {
     let writer = writer("finished");
     let (answered, _answers) = tokio::sync::mpsc::unbounded_channel();
-    let storage = Storage::start(&writer.work_dir, &writer.owner, &Health::default(), &[], answered).unwrap();
+    let storage = Storage::start(
+        &writer.work_dir,
+        &writer.owner,
+        &Health::default(),
+        &[],
+        answered,
+    )
+    .unwrap();
     let (go_on, held) = mpsc::channel();
     storage.then(move || { let _ = held.recv(); });
     storage.store(Ticket(1), vec![Write::HttpMarker { run: a_run() }]);

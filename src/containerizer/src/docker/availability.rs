@@ -32,7 +32,8 @@ impl Settings {
         pinged.unwrap_or(Err(Unavailable::TimedOut))
     }
 
-    /// Whether the program of `--docker` reaches a daemon. It may be a wrapper that needs no socket.
+    /// Whether the program of `--docker` reaches a daemon. It may be a wrapper that needs no
+    /// socket.
     pub async fn client_works(&self) -> bool {
         let listed = cli::ask(self, &self.docker.list_running()).await;
         listed.is_ok_and(|output| output.result.is_ok())

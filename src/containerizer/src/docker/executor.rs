@@ -210,7 +210,13 @@ async fn run_container(start: &Arc<Start>) -> Result<Handle, String> {
     let record = move || {
         let config = &start.request.config;
         if !start.target.facts.command_task {
-            resources::update(&start.agent, &start.target.facts, pid, &config.resources, &config.limits)?;
+            resources::update(
+                &start.agent,
+                &start.target.facts,
+                pid,
+                &config.resources,
+                &config.limits,
+            )?;
         }
         watched(&start.request, pid)
     };

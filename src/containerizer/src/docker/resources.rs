@@ -42,13 +42,17 @@ pub fn update(
     let limits = Limits::new(requests, limits, config.cgroups.enable_cfs);
     let (cpu, memory) = (cgroup(facts, pid, "cpu")?, cgroup(facts, pid, "memory")?);
     let failed = |what: &str, error: CgroupError| {
-        Error::new(CgroupLack::explain(&config.cgroups.hierarchy, format_args!("{what}: {error}")), &error)
+        Error::new(
+            CgroupLack::explain(&config.cgroups.hierarchy, format_args!("{what}: {error}")),
+            &error,
+        )
     };
     if let Some(cgroup) = &cpu {
         set_cpus(cgroup, &limits).map_err(|error| failed("Failed to update 'cpu.shares'", error))?;
     }
     if let Some(cgroup) = &memory {
-        set_memory(cgroup, &limits).map_err(|error| failed("Failed to set 'memory.limit_in_bytes'", error))?;
+        set_memory(cgroup, &limits)
+            .map_err(|error| failed("Failed to set 'memory.limit_in_bytes'", error))?;
     }
     if let (Some(cpu), Some(memory)) = (cpu, memory) {
         scope::record(config, facts, &cpu, &memory, &limits);

@@ -25,9 +25,9 @@ use crate::steps::volumes::{self, Placed};
 const MAY_NOT_MOUNT: &str = "The agent must run as root to mount. If it runs in a container, start \
     that with --cap-add=SYS_ADMIN, --security-opt=apparmor=unconfined and -v DIR:DIR:rshared for \
     its --work_dir";
-const MAY_BE_UNSEEN: &str = "The agent cannot tell whether the Docker daemon sees its mounts. If it \
-    does not, the data of persistent volumes is not kept. If the agent runs in a container, start \
-    that with --pid=host, and with -v DIR:DIR:rshared for its --work_dir.";
+const MAY_BE_UNSEEN: &str = "The agent cannot tell whether the Docker daemon sees its mounts. If \
+    it does not, the data of persistent volumes is not kept. If the agent runs in a container, \
+    start that with --pid=host, and with -v DIR:DIR:rshared for its --work_dir.";
 
 /// The absolute paths at which Docker cannot mount the container's volumes. What the image has at
 /// a path plays no part. Blocks.

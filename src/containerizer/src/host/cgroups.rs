@@ -10,6 +10,7 @@ use linux::cgroups::{Hierarchies, Hierarchy, Version};
 use proto::mesos::DeviceWhitelist;
 
 use crate::ContainerId;
+use crate::host::cgroup_access::CgroupLack;
 
 /// Between a container's cgroup and those of the containers in it.
 pub(crate) const SEPARATOR: &str = "mesos";
@@ -106,7 +107,7 @@ pub fn enter(settings: &Settings, subsystems: &str) -> Result<(), String> {
         tracing::info!("Moving agent process into its own cgroup for subsystem: {subsystem}");
         let hierarchy = hierarchies
             .prepare(&settings.hierarchy, subsystem, &settings.root)
-            .map_err(|error| crate::host::cgroup_access::CgroupLack::explain(&settings.hierarchy, error))
+            .map_err(|error| CgroupLack::explain(&settings.hierarchy, error))
             .map_err(|e| format!("Failed to prepare cgroup {} for subsystem {subsystem}: {e}", settings.root))?;
         let name = of_agent(&hierarchy, &settings.root);
         let entered = hierarchy.create(&name).and_then(|()| {

@@ -128,7 +128,8 @@ impl<'a> Search<'a> {
 
     /// `writer` can write to `path`. `view` has its mount namespace and its root directory.
     fn record(&mut self, view: &(PathBuf, PathBuf), path: &Path, writer: Writer) {
-        // After a `chroot`, the table's paths start at the new root, but those of open files do not.
+        // After a `chroot`, the table's paths start at the new root, but those of open files do
+        // not.
         if let Some(table) = self.tables.get(view)
             && let Ok(below_root) = path.strip_prefix(&view.1)
             && let Some(location) = Location::of(table, &Path::new("/").join(below_root))

@@ -31,6 +31,7 @@ use resources::Resources;
 
 use self::subsystem::Subsystem;
 use crate::error::Error;
+use crate::host::cgroup_access::CgroupLack;
 use crate::host::cgroups::{self, Settings};
 use crate::isolator::{Dependency, Isolator, Limited, Operation, Processes, Recovered, Service, Update};
 use crate::files::{checkpoint, paths, sandbox};
@@ -120,7 +121,7 @@ impl Cgroups {
         for controller in controllers(isolation, &hierarchies)? {
             let hierarchy = hierarchies
                 .prepare(&settings.hierarchy, controller, &settings.root)
-                .map_err(|error| crate::host::cgroup_access::CgroupLack::explain(&settings.hierarchy, error))
+                .map_err(|error| CgroupLack::explain(&settings.hierarchy, error))
                 .map_err(|error| format!("Failed to prepare hierarchy for the subsystem '{controller}': {error}"))?;
             // The controller may have been mounted or enabled only now.
             requirements::check(controller, &hierarchy, &settings)?;

@@ -78,8 +78,8 @@ impl Container {
 struct Shared {
     work_dir: PathBuf,
     runtime_dir: PathBuf,
-    /// Whether writes into image volumes and nested containers' images can kill. With Apache Mesos they cannot, and a switch
-    /// must not end its tasks.
+    /// Whether writes into image volumes and nested containers' images can kill. With Apache Mesos
+    /// they cannot, and a switch must not end its tasks.
     enforces_all_images: bool,
     containers: Mutex<HashMap<ContainerId, Container>>,
     /// Wakes the measuring thread when this isolator goes.
@@ -98,7 +98,12 @@ pub struct DiskDu(Arc<Shared>);
 
 impl DiskDu {
     /// Starts a round of measurements each `interval`.
-    pub fn new(work_dir: &Path, runtime_dir: &Path, interval: Duration, enforcement: Enforcement) -> Result<DiskDu, String> {
+    pub fn new(
+        work_dir: &Path,
+        runtime_dir: &Path,
+        interval: Duration,
+        enforcement: Enforcement,
+    ) -> Result<DiskDu, String> {
         let shared = Arc::new(Shared {
             work_dir: work_dir.to_owned(),
             runtime_dir: runtime_dir.to_owned(),
@@ -126,7 +131,11 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
         Some(_) => (Vec::new(), false),
         None => return,
     };
-    let in_images = if is_sandbox { ImageWrites::of(&shared.work_dir, &shared.runtime_dir, id) } else { ImageWrites::default() };
+    let in_images = if is_sandbox {
+        ImageWrites::of(&shared.work_dir, &shared.runtime_dir, id)
+    } else {
+        ImageWrites::default()
+    };
     let start = Instant::now();
     let used = disk_usage(path, &in_images, &excluded)
         .inspect_err(|error| tracing::error!("Checking disk usage at '{}' for container {} has failed: {error}", path.display(), id));
@@ -161,15 +170,25 @@ fn disk_usage(path: &Path, images: &ImageWrites, excluded: &[PathBuf]) -> Result
     for path in excluded {
         call = call.args(["--exclude", &launch::program::literal_pattern(&path.to_string_lossy())]);
     }
-    let output = call.args(["--"]).args([path.join("")]).args(&images.own).args(&images.others).run().map_err(Error::from)?;
+    let output = call
+        .args(["--"])
+        .args([path.join("")])
+        .args(&images.own)
+        .args(&images.others)
+        .run()
+        .map_err(Error::from)?;
     let text = output.text();
     // Files that vanish meanwhile make `du` fail, but it gives a number all the same.
     let lines = text.split('\0').filter_map(|line| line.split_once('\t'));
-    let sizes = lines.filter_map(|(kilobytes, path)| Some((kilobytes.parse::<u64>().ok()?, Path::new(path))));
+    let sizes = lines
+        .filter_map(|(kilobytes, path)| Some((kilobytes.parse::<u64>().ok()?, Path::new(path))));
     let total = sizes.clone().map(|(kilobytes, _)| kilobytes).reduce(u64::saturating_add);
     let total = total.ok_or_else(|| Error::program(output.stderr.trim()))?;
 
-    let own = sizes.filter(|(_, path)| !images.others.contains(*path)).map(|(kilobytes, _)| kilobytes).fold(0, u64::saturating_add);
+    let own = sizes
+        .filter(|(_, path)| !images.others.contains(*path))
+        .map(|(kilobytes, _)| kilobytes)
+        .fold(0, u64::saturating_add);
     Ok(Usage { total: Bytes::kilobytes(total), without_other_images: Bytes::kilobytes(own) })
 }
 
@@ -283,7 +302,13 @@ mod tests {
         std::fs::create_dir_all(&sandbox).unwrap();
         std::fs::write(sandbox.join("file"), vec![1; 2 << 20]).unwrap();
         let id = ContainerId::top_level("c");
-        let isolator = DiskDu::new(&sandbox, &sandbox, Duration::from_millis(5), Enforcement::InTurn).unwrap();
+        let isolator = DiskDu::new(
+            &sandbox,
+            &sandbox,
+            Duration::from_millis(5),
+            Enforcement::InTurn,
+        )
+        .unwrap();
         let limited = isolator.watch(&id);
         let resources = Resources::parse("disk:1", "*").unwrap();
         isolator.update(&id, &update(&sandbox, &resources)).unwrap();
@@ -303,7 +328,13 @@ mod tests {
         std::fs::create_dir_all(sandbox.join("data")).unwrap();
         std::fs::write(sandbox.join("data/file"), vec![1; 2 << 20]).unwrap();
         let id = ContainerId::top_level("c");
-        let isolator = DiskDu::new(&sandbox, &sandbox, Duration::from_millis(5), Enforcement::InTurn).unwrap();
+        let isolator = DiskDu::new(
+            &sandbox,
+            &sandbox,
+            Duration::from_millis(5),
+            Enforcement::InTurn,
+        )
+        .unwrap();
         let limited = isolator.watch(&id);
         let mut resources = Resources::parse("disk:1", "*").unwrap();
         resources.push(proto::json::from_str(volume.as_bytes()).unwrap());

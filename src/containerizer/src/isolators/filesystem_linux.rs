@@ -102,14 +102,25 @@ impl FilesystemLinux {
         FilesystemLinux { work_dir: work_dir.to_owned(), ..FilesystemLinux::default() }
     }
 
-    fn mount(&self, directory: &Path, volume: &Resource, name: &str, may_be_in_use: bool, table: &[mounts::Mount]) -> Result<(), Error> {
+    fn mount(
+        &self,
+        directory: &Path,
+        volume: &Resource,
+        name: &str,
+        may_be_in_use: bool,
+        table: &[mounts::Mount],
+    ) -> Result<(), Error> {
         let target = directory.join(name);
         let _alone = one_at_a_time(volume);
         // Known from before the agent was restarted; a link is from a time with `filesystem/posix`.
         let linked = target.read_link().is_ok_and(|original| Some(original) == volume_path(&self.work_dir, volume));
         // A hidden mount of a running task stays as it is. One that an ended task left must not count for the next task.
         let is_mounted = |point: &Path| {
-            if may_be_in_use { table.iter().any(|mount| mount.target == point) } else { mounts::is_mount_point(table, point) }
+            if may_be_in_use {
+                table.iter().any(|mount| mount.target == point)
+            } else {
+                mounts::is_mount_point(table, point)
+            }
         };
         if linked || directory.canonicalize().is_ok_and(|real| is_mounted(&real.join(name))) {
             return Ok(());

@@ -39,7 +39,8 @@ pub fn write(agent: &Config, config: &ContainerConfig) {
     }
 }
 
-/// What differs from Apache Mesos for a container with this configuration. Blocks, and writes nothing.
+/// What differs from Apache Mesos for a container with this configuration. Blocks, and writes
+/// nothing.
 pub fn notes(agent: &Config, config: &ContainerConfig) -> Vec<String> {
     let docker = config.container_info.as_ref().map(ContainerInfo::r#type)
         == Some(container_info::Type::Docker);

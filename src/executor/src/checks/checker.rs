@@ -141,9 +141,14 @@ impl Checker {
                 *deadline = None;
                 let timeout = self.spec.timeout.unwrap_or(stout::Duration::MAX);
 
-                // A command that prints cannot finish while the sandbox hangs. Nor could it be killed, so it goes on.
+                // A command that prints cannot finish while the sandbox hangs. Nor could it be
+                // killed, so it goes on.
                 if matches!(self.spec.target, Target::Command(_)) && !probe.is_starting() {
-                    warning!("{} for task '{}' has not finished in {timeout}", self.spec.name, self.task_id);
+                    warning!(
+                        "{} for task '{}' has not finished in {timeout}",
+                        self.spec.name,
+                        self.task_id
+                    );
                     if hung_sandbox::log_is_behind() {
                         *deadline = Some(now + timeout.to_std().max(SHORTEST_EXTENSION));
                         return None;

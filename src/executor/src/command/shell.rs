@@ -221,7 +221,8 @@ impl Shell<'_> {
     }
 }
 
-/// Whether processes of the task may outlive SIGKILL because the sandbox hangs. Those of checks are in this session.
+/// Whether processes of the task may outlive SIGKILL because the sandbox hangs. Those of checks are
+/// in this session.
 fn orphans_may_be_blocked() -> bool {
     let is_of_task = |pid| getsid(Some(Pid::from_raw(pid))) != getsid(None);
     hung_sandbox::log_is_behind() && orphans::list().into_iter().any(is_of_task)

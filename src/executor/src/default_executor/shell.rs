@@ -17,7 +17,8 @@ use crate::net::{self, Ready};
 use crate::program::{self, ChildSignals};
 use crate::{Environment, Failed, Notice, Transport, v1};
 
-/// How long TASK_RUNNING waits for the task's link. Clients follow the link as soon as they see that status.
+/// How long TASK_RUNNING waits for the task's link. Clients follow the link as soon as they see
+/// that status.
 const LINK_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Runs the program; gives its exit status.
@@ -184,6 +185,11 @@ fn replace_link(link: &Path, target: &Path) {
     // An earlier task may have had this ID.
     let _ = guards::Held::trusted(".").and_then(|sandbox| sandbox.remove(link));
     if let Err(error) = std::fs::create_dir_all("tasks").and_then(|()| symlink(target, link)) {
-        error!("Failed to link '{}' to '{}': {}", link.display(), target.display(), stout::strerror(&error));
+        error!(
+            "Failed to link '{}' to '{}': {}",
+            link.display(),
+            target.display(),
+            stout::strerror(&error)
+        );
     }
 }

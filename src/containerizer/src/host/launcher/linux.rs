@@ -48,7 +48,8 @@ impl LinuxLauncher {
         let found = Hierarchies::at(&settings.hierarchy);
         let prepare = |controller| found.prepare(&settings.hierarchy, controller, &settings.root);
         let freezer = prepare("freezer").map_err(|error| {
-            CgroupLack::explain(&settings.hierarchy, format_args!("Failed to create Linux launcher: {error}"))
+            let error = format!("Failed to create Linux launcher: {error}");
+            CgroupLack::explain(&settings.hierarchy, error)
         })?;
         tracing::info!("Using {} as the freezer hierarchy for the Linux launcher", freezer.path.display());
         let mut hierarchies = vec![freezer];
