@@ -6,13 +6,8 @@ import time
 
 import pytest
 
-from harness import messages
-from harness.batch import Batch
 from harness.cluster import Cluster
 from harness.long import long
-from harness.procedures import printed
-from harness.shown_output import step
-from harness.tasks import command_task
 from harness.waiting import eventually, takes
 from suites.tools.support.run_site import site  # noqa: F401
 
@@ -140,11 +135,11 @@ def test_a_replacement_that_never_comes_costs_one_replica_in_all(site):
 
 @long
 @pytest.mark.parametrize(("options", "resources"), [
-    ("", "cpus:0.15;mem:1024"),
+    ("", "cpus:0.05;mem:1024"),
     ("", "cpus(other):4;mem:1024"),
     ("--on node1", "cpus:4;mem:1024"),
 ])
-def test_no_replica_is_killed_without_room_for_all(site, options, resources):
+def test_no_replica_is_killed_if_two_have_no_room(site, options, resources):
     site.start()
     site.serve("web", 2, options)
     before = site.settle("web", 2)
@@ -179,45 +174,6 @@ def test_without_a_way_to_kill_the_whole_agent_is_drained_or_kept(site, release,
 
 
 @long
-@pytest.mark.open_cluster("the volume has no principal")
-def test_a_pod_and_a_task_with_a_volume_are_not_moved(site):
-    site.start(agents=0)
-    resources = "cpus:4;mem:1024;disk:100;disk(dev):100"
-    site.add_agent(resources=resources)
-    batch = Batch(site.master.address, "shop")
-    labels = {"labels": [{"key": "mesos.service.replicas", "value": "2"}]}
-    volume = messages.scalar(
-        "disk", 1.0, reservations=[{"type": "STATIC", "role": "dev"}],
-        allocation_info={"role": "dev"},
-        disk={"persistence": {"id": "data"}, "volume": {"mode": "RW", "container_path": "data"}},
-    )
-    executor = {
-        "type": "DEFAULT",
-        "executor_id": {"value": "pod"},
-        "framework_id": {"value": batch.scheduler.framework_id},
-        "resources": messages.resources(0.1, 32, 1, role="dev"),
-    }
-
-    def operations(offer):
-        database = command_task("db", offer, "sleep 600", labels=labels)
-        database["resources"].append(volume)
-        group = {"tasks": [command_task("pod", offer, "sleep 600", labels=labels)]}
-        return [
-            {"type": "CREATE", "create": {"volumes": [volume]}},
-            {"type": "LAUNCH", "launch": {"task_infos": [database]}},
-            {"type": "LAUNCH_GROUP", "launch_group": {"executor": executor, "task_group": group}},
-        ]
-
-    batch.accept(operations)
-    batch.wait(["db", "pod"], ["TASK_RUNNING"])
-    site.add_agent(resources=resources)
-
-    output = site.drain(f"node1 {BRIEF}", status=6)
-    assert "has a persistent volume" in output and "is in a task group" in output
-    assert [task["state"] for task in site.tasks()] == ["TASK_RUNNING"] * 2
-
-
-@long
 def test_a_move_has_the_maximum_grace_period(site):
     site.start()
     stubborn = ("sh", "-c", "trap '' TERM; touch ready; exec sleep 3600")
@@ -244,17 +200,3 @@ def test_the_moves_continue_under_a_new_leader(site):
         assert process.wait(600) == 0, sees("")
     assert list(site.settle("web", 3).values()) == ["node2"] * 3
     assert site.fewest_healthy("web", since) == 2
-
-
-@long
-def test_the_guide_patches_a_machine(site):
-    site.start()
-    site.serve("web", 2)
-    site.settle("web", 2)
-    site.add_agent(attributes="rack:r2")
-
-    for label in "services plan drain check undrain verify rack rack-back undo".split():
-        block = step("guides/patch-machines.md", label)
-        output = printed(site.mesos, block.script)
-        block.check(output, varying=[r"web\.[0-9a-f-]+"], optional=["^Waiting"])
-    assert list(site.healthy("web").values()) == ["node1"] * 2

@@ -14,9 +14,9 @@ from harness.waiting import eventually
 class ReplicatedService:
     """Starts one replica on each of `hosts`, and replacements on `spare`. The replica `web.N` is healthy after `admit(N)`."""
 
-    def __init__(self, master: str, directory: Path, hosts: list[str], spare: str | None) -> None:
+    def __init__(self, master: str, directory: Path, hosts: list[str], spare: str | None, **framework: Any) -> None:
         self.directory, self.hosts, self.spare = directory, hosts, spare
-        self.scheduler = V1Scheduler(master, name="shop", checkpoint=True, failover_timeout=600.0).subscribe()
+        self.scheduler = V1Scheduler(master, name="shop", checkpoint=True, failover_timeout=600.0, **framework).subscribe()
         self.statuses: dict[str, dict[str, Any]] = {}
         self.fewest_healthy = 0
         self.stopped = threading.Event()

@@ -38,6 +38,7 @@ class Site:
         self.directory = directory
         self.stack = stack
         self.hostnames: dict[str, str] = {}
+        self.nodes: dict[str, OwnCluster] = {}
 
     def start(self, target: str = "ours", agents: int = 1, **flags: Any) -> None:
         self.master = self.daemons(start_master(target, **{"allocation_interval": "200ms"} | flags))
@@ -49,6 +50,7 @@ class Site:
         hostname = f"node{len(self.hostnames) + 1}"
         node = OwnCluster(self.daemons, master=self.master, hostname=hostname, **flags)
         self.hostnames[node.agent_id] = hostname
+        self.nodes[hostname] = node
 
     def run(self, options: str, *more: str) -> Any:
         return self.stack.enter_context(self.mesos.running(f"run --cpus 0.1 {options}", *more))

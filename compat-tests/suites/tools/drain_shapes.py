@@ -1,0 +1,117 @@
+"""`mesos agent drain --wait-healthy` with volumes, task groups and replicas that cannot move."""
+
+import time
+
+import pytest
+
+from harness.batch import Batch
+from harness.cluster import Cluster
+from harness.long import long
+from suites.tools.support.counted_services import Database, Pods
+from suites.tools.support.patching import start_machines
+from suites.tools.support.run_site import site  # noqa: F401
+
+# ruff: noqa: F811
+pytestmark = [
+    pytest.mark.needs("mesos", *Cluster.HELPERS),
+    pytest.mark.ours_only("Apache Mesos cannot kill single tasks"),
+    pytest.mark.open_cluster("the volumes have no principal"),
+]
+HOSTS = ["node1", "node2", "node3"]
+PATIENT = "--wait-healthy=3m --min-healthy=0s"
+BRIEF = "--wait-healthy=5s --min-healthy=0s"
+
+
+def warnings(site, words):
+    return "\n".join(site.mesos.json(f"agent drain {words} --plan --wait-healthy")["warnings"])
+
+
+def test_a_database_loses_one_replica_to_a_drain_and_never_a_second(site):
+    start_machines(site)
+    Database(site, HOSTS)
+    assert "would wait for service db" in warnings(site, "node1 node2")
+
+    for _ in range(2):
+        *_, note, _ = site.drain(f"node1 {PATIENT}").splitlines()
+        assert "stays one replica short" in note and "persistent volume" in note
+
+    error = site.drain(f"node2 {BRIEF}", status=6).splitlines()[-1]
+    assert "2 of 3 replicas are healthy; task db." in error and "on node1 has ended" in error
+    assert sorted(site.healthy("db").values()) == ["node2", "node3"]
+
+
+@long
+def test_a_database_without_labels_keeps_its_replica_while_another_is_down(site):
+    start_machines(site)
+    database = Database(site, HOSTS, is_declared=False)
+    plan = warnings(site, "node1")
+    assert "stops until the undrain" in plan and "would wait" not in plan
+
+    database.avoided.add("node3")
+    (task,) = [task for task, host in site.healthy("db").items() if host == "node3"]
+    database.crash(task)
+    site.settle("db", 2)
+
+    assert "would wait for service db" in warnings(site, "node1")
+    assert "has no stable replacement" in site.drain(f"node1 {BRIEF}", status=6)
+    assert sorted(site.healthy("db").values()) == ["node1", "node2"]
+
+
+@long
+def test_pods_move_one_at_a_time_with_their_sidecars(site):
+    site.start(agents=2)
+    Pods(site, ["node1", "node1"])
+
+    since = time.time()
+    output = site.drain(f"node1 {PATIENT}")
+    assert output.count("Moving service web") == 2 and "would lose" not in output, output
+    assert site.fewest_healthy("web", since) == 1
+
+    running = [task for task in site.tasks() if task["state"] == "TASK_RUNNING"]
+    assert [site.hostnames[task["slave_id"]] for task in running] == ["node2"] * 4
+
+
+@long
+def test_a_pinned_single_replica_is_down_and_holds_up_no_other_drain(site):
+    site.start(agents=2)
+    site.serve("cache", 1, "--on node1")
+    site.settle("cache", 1)
+    assert "is down until the undrain" in warnings(site, "node1")
+
+    for _ in range(2):
+        assert "is down until the undrain" in site.drain(f"node1 {PATIENT}").splitlines()[-2]
+    assert "cache" not in site.drain(f"node2 {PATIENT}")
+
+    site.mesos("agent undrain node1")
+    site.settle("cache", 1)
+
+
+@long
+def test_with_room_for_one_of_two_the_other_stops_unless_the_agent_never_returns(site):
+    site.start()
+    site.serve("web", 2)
+    before = site.settle("web", 2)
+    site.add_agent(resources="cpus:0.15;mem:1024")
+
+    assert "have no room" in site.drain(f"node1 {BRIEF} --mark-gone", status=6)
+    assert site.healthy("web") == before
+
+    since = time.time()
+    output = site.drain(f"node1 {PATIENT}")
+    assert output.count("Moving") == 1 and "no other agent has room" in output.splitlines()[-2]
+    assert site.fewest_healthy("web", since) == 1
+
+
+@long
+def test_the_advice_for_a_name_with_a_leading_hyphen_can_be_pasted(site):
+    site.start()
+    batch = Batch(site.master.address, "reports")
+    batch.start("-job", "sleep 3600", labels={"labels": [{"key": "mesos.job", "value": "true"}]})
+
+    error = site.drain(f"node1 {BRIEF}", status=6).splitlines()[-1]
+    option = error.partition(" add ")[2].partition(". ")[0]
+    assert "would be killed" in warnings(site, "node1 --ignore=-job@reports")
+
+    with site.mesos.running(f"agent drain node1 --yes {PATIENT} {option}") as (process, sees):
+        batch.wait(["-job"], ["TASK_KILLED"])
+        assert process.wait(120) == 0, sees("")

@@ -1,0 +1,103 @@
+"""The guide to patching machines, as an operator follows it."""
+
+import time
+
+import pytest
+
+from harness.cluster import Cluster
+from harness.long import long
+from harness.procedures import printed
+from harness.shown_output import step
+from harness.waiting import eventually
+from suites.tools.support.counted_services import Database
+from suites.tools.support.patching import (
+    GUIDE,
+    boot,
+    needs_jq,
+    patch_round,
+    shut_down,
+    start_machines,
+)
+from suites.tools.support.run_site import site  # noqa: F401
+
+# ruff: noqa: F811
+pytestmark = [
+    long,
+    pytest.mark.needs("mesos", *Cluster.HELPERS),
+    pytest.mark.ours_only("Apache Mesos cannot kill single tasks"),
+]
+HOSTS = ["node1", "node2", "node3"]
+
+
+def follow(site, label, page=GUIDE, repeat=False):
+    block = step(page, label)
+
+    def output():
+        return printed(site.mesos, block.script.strip() + (" || true" if repeat else ""))
+
+    block.check(output if repeat else output(), optional=["^Waiting"])
+
+
+@needs_jq
+@pytest.mark.open_cluster("the volumes have no principal")
+def test_three_machines_are_patched(site):
+    start_machines(site)
+    database = Database(site, HOSTS)
+    site.serve("web", 3)
+    site.settle("web", 3)
+
+    since = time.time()
+    for label in ("services", "plan", "drain"):
+        follow(site, label)
+
+    shut_down(site, "node1")
+    assert "node1" in printed(site.mesos, step(GUIDE, "check").script.strip() + " || true")
+    boot(site, "node1")
+    follow(site, "check", repeat=True)
+    follow(site, "undrain")
+    follow(site, "verify", repeat=True)
+
+    block = step(GUIDE, "run-round")
+    block.check(patch_round(site, block.script))
+    assert [site.fewest_healthy(name, since) for name in ("db", "web")] == [2, 2]
+    assert database.has_all_rows(site)
+
+    site.mesos("agent deactivate node1")
+    follow(site, "undo")
+    assert {agent["state"] for agent in site.mesos.json("agent list")} == {"active"}
+
+
+def test_a_replica_is_moved_by_hand_and_its_new_rack_is_drained(site):
+    site.start()
+    site.serve("web", 2)
+    site.mesos.environment["TASK"] = min(site.settle("web", 2))
+    site.add_agent(attributes="rack:r2")
+
+    follow(site, "move")
+    assert sorted(site.healthy("web").values()) == ["node1", "node2"]
+
+    for label in ("rack", "rack-back"):
+        follow(site, label, "reference/drain-rules.md")
+    assert list(site.healthy("web").values()) == ["node1"] * 2
+
+
+@pytest.mark.parametrize("way", ["second replica", "update"])
+def test_a_single_replica_keeps_serving(site, way):
+    site.start()
+    scheduler, _ = site.serve("web", 1)
+    site.settle("web", 1)
+    site.add_agent()
+
+    since = time.time()
+    scheduler.terminate()
+    scheduler.wait(60)
+    if way == "update":
+        site.mesos("agent deactivate node1")
+        _, sees = site.serve("web", 1, "--update --env ROUND=1")
+        eventually(lambda: "Update complete" in sees(""), 180, interval=1)
+    else:
+        site.serve("web", 2)
+        site.settle("web", 2)
+
+    site.drain("node1 --wait-healthy --min-healthy=0s")
+    assert site.fewest_healthy("web", since) == 1
