@@ -1,4 +1,4 @@
-"""On cgroups v1, systemd leaves the containers' cgroups alone while the agent's unit is stopped."""
+"""On cgroups v1, systemd leaves the containers' cgroups alone when the agent's unit stops or changes."""
 
 import pytest
 
@@ -29,17 +29,41 @@ def groups_of_the_task(machine):
     return machine.run("grep /mesos/task /proc/$(</run/task)/cgroup")
 
 
+def packaged_units():
+    packaging = REPOSITORY / "scripts/packaging"
+    return {f"/lib/systemd/system/{name}": (packaging / name).read_text() for name in UNITS}
+
+
+def start_task(machine, units):
+    """Returns the task's cgroups."""
+    machine.write(units | {"/usr/bin/mesos-init-wrapper": AGENT})
+    machine.run("chmod +x /usr/bin/mesos-init-wrapper; systemctl daemon-reload")
+    machine.run("systemctl start mesos-slave; until test -s /run/task; do sleep 0.2; done", 120)
+
+    groups = groups_of_the_task(machine)
+    assert "cpu" in groups and "blkio" in groups
+    return groups
+
+
 @pytest.mark.parametrize("meanwhile", ["systemctl daemon-reload", "systemctl mask mesos-slave"])
 def test_a_task_keeps_its_cgroups_although_the_unit_is_not_enabled(meanwhile):
-    packaging = REPOSITORY / "scripts/packaging"
-    units = {f"/lib/systemd/system/{name}": (packaging / name).read_text() for name in UNITS}
     with own_network(), machines.boot("agent1", [], systemd=True) as machine:
-        machine.write(units | {"/usr/bin/mesos-init-wrapper": AGENT})
-        machine.run("chmod +x /usr/bin/mesos-init-wrapper; systemctl daemon-reload")
-        machine.run("systemctl start mesos-slave; until test -s /run/task; do sleep 0.2; done", 120)
-        before = groups_of_the_task(machine)
-        assert "cpu" in before
+        before = start_task(machine, packaged_units())
 
         # systemd adjusts the controllers when it starts any unit.
         machine.run(f"systemctl stop mesos-slave; {meanwhile}; systemd-run --wait true")
         assert groups_of_the_task(machine) == before
+
+
+def test_a_task_keeps_its_cgroups_when_a_package_adds_or_removes_the_slice():
+    earlier = "[Service]\nExecStart=/usr/bin/mesos-init-wrapper\nKillMode=process\nDelegate=true"
+    without_slice = {"/lib/systemd/system/mesos-slave.service": earlier}
+
+    with own_network(), machines.boot("agent1", [], systemd=True) as machine:
+        before = start_task(machine, without_slice)
+
+        for units in (packaged_units(), without_slice):
+            machine.run("rm /lib/systemd/system/mesos*")
+            machine.write(units)
+            machine.run("systemctl daemon-reload; systemctl restart mesos-slave")
+            assert groups_of_the_task(machine) == before
