@@ -157,3 +157,17 @@ def test_a_disk_that_every_service_waits_for_needs_no_drop_in(machine):
         mkdir {UNITS}/local-fs.target.requires; ln -s ../srv-data.mount $_
         systemctl daemon-reload; systemctl start local-fs.target srv-data.mount""")
     assert findings(machine) == [[], []]
+
+
+def test_a_drop_in_is_no_remedy_for_a_mount_that_nothing_defines(machine):
+    machine.run("ln -s /srv/data /var/lib/mesos; mount -t tmpfs none /srv/data")
+    problems, (warning,) = findings(machine)
+    assert not problems and warning.startswith("not checked") and "RequiresMounts" not in warning
+
+    drop_in = "[Unit]\nRequiresMountsFor=/srv/data"
+    machine.write({f"{UNITS}/mesos-slave.service.d/disk.conf": drop_in})
+    assert findings(machine) == [[], [warning]]
+
+    # As at a boot, the service does not require the disk while that is not mounted.
+    machine.run("umount /srv/data; systemctl daemon-reload")
+    assert "srv-data.mount" not in machine.run("systemctl show --property=Requires mesos-slave")

@@ -130,10 +130,7 @@ fn harm(path: &Path, entry: Option<&fstab::Entry>, is_mounted: bool) -> Option<S
 fn origin(path: &Path, entry: Option<&fstab::Entry>) -> Option<String> {
     match entry {
         Some(entry) => Some(format!("its entry in line {} of /etc/fstab", entry.line)),
-        None => {
-            let unit = Unit::named(path.to_str()?)?;
-            Some(format!("its mount unit {}", unit.file()?))
-        }
+        None => Some(format!("its mount unit {}", mount_unit(path)?.file()?)),
     }
 }
 
@@ -175,29 +172,37 @@ fn advise_drop_in(
             && mount.target.parent().is_some()
             && !is_self_bind(table, mount)
     });
-    let mut unawaited = disks
-        .map(|mount| mount.target.as_path())
-        .filter(|target| !required.contains(*target) && !is_mounted_early(target));
 
-    if let Some(disk) = unawaited.next_back() {
-        let name = unit.value("Id");
-        report.warn(format!(
-            "{name} does not wait for the mount {}, so after a boot the daemon can start without \
-             its data: run `systemctl edit {name}`, and add RequiresMountsFor={} under [Unit] \
-             ({MANUAL})",
-            quote(disk),
-            quote(work_dir)
-        ));
+    let (name, entries) = (unit.value("Id"), fstab::read());
+    for disk in disks.map(|mount| mount.target.as_path()).rev() {
+        // The setting does nothing for a mount that ZFS, a script or an operator has made.
+        let mount = mount_unit(disk);
+        if mount.is_none() && !entries.iter().any(|entry| entry.is_for(disk)) {
+            return report.not_checked(format!(
+                "whether {name} waits for the mount {}, which neither /etc/fstab nor a mount unit \
+                 defines: make sure that it is mounted before the daemon starts ({MANUAL})",
+                quote(disk)
+            ));
+        }
+
+        if !required.contains(disk) && !mount.as_ref().is_some_and(is_awaited_by_local_fs) {
+            return report.warn(format!(
+                "{name} does not wait for the mount {}, so after a boot the daemon can start \
+                 without its data: run `systemctl edit {name}`, and add RequiresMountsFor={} \
+                 under [Unit] ({MANUAL})",
+                quote(disk),
+                quote(work_dir)
+            ));
+        }
     }
 }
 
-/// Every ordinary service waits for the local entries without `nofail` and `noauto`.
-fn is_mounted_early(target: &Path) -> bool {
-    let unit = target.to_str().and_then(Unit::named);
-    unit.filter(|unit| unit.file().is_some())
-        .is_some_and(|unit| is_awaited_by_local_fs(&unit))
+/// `None` if systemd has loaded no file that defines a mount at `target`.
+fn mount_unit(target: &Path) -> Option<Unit> {
+    Unit::named(target.to_str()?).filter(|unit| unit.file().is_some())
 }
 
+/// Every ordinary service waits for the local entries without `nofail` and `noauto`.
 fn is_awaited_by_local_fs(mount: &Unit) -> bool {
     let has_target = |list: &str| list.split(' ').any(|name| name == "local-fs.target");
     has_target(mount.value("Before")) && mount.values(&["RequiredBy", "WantedBy"]).any(has_target)
