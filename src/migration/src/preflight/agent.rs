@@ -86,8 +86,9 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         None => Build::Unknown,
     };
 
-    if rollback_to.is_none() {
-        check_effects(&flags, containers, &build, report);
+    match rollback_to {
+        None => check_effects(&flags, containers, &build, report),
+        Some(target) => disks::check_rollback(&argv, &flags, containers, target, report),
     }
 
     let work_dir = &flags.directories.work_dir;

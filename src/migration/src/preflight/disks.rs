@@ -1,14 +1,19 @@
-//! What would happen to an agent's old sandboxes and images soon after its start.
+//! What would happen to an agent's sandboxes and images soon after its start.
 
 use std::path::Path;
 
 use agent::flags::AgentFlags;
+use containerizer::{Config, DiskEnforcement};
+use stout::Release;
 
 use super::Report;
 use super::mounts::quote;
 
 /// Where cleaners of temporary files usually work.
 const TEMPORARY: [&str; 2] = ["/tmp", "/var/tmp"];
+
+/// The first release that treats images as Apache Mesos does, in `disk/du` and in its package.
+const FIRST_LIKE_APACHE: Release = Release::Own(9);
 
 /// The used fractions of a file system.
 #[derive(Debug, Clone, Copy)]
@@ -83,6 +88,41 @@ pub fn check_image_store(flags: &AgentFlags, report: &Report) {
             "the image store stays in {}, where a cleaner of temporary files can delete the files \
              of running tasks: exclude it from cleaners, or set --docker_store_dir to another \
              directory, which pulls all images again",
+            quote(store)
+        ));
+    }
+}
+
+/// Warns of what our earlier releases do with the images of the Mesos containerizer.
+pub fn check_rollback(
+    argv: &[String],
+    flags: &AgentFlags,
+    containers: Option<&Config>,
+    target: Release,
+    report: &Report,
+) {
+    if !target.is_own() || target >= FIRST_LIKE_APACHE || flags.images.image_providers.is_none() {
+        return;
+    }
+    let release = target.name();
+
+    // With fast enforcement, this release already counts those writes.
+    let spares_images = |config: &Config| {
+        config.isolation.has("disk/du") && config.enforce_disk_quota == DiskEnforcement::InTurn
+    };
+    if containers.is_some_and(spares_images) {
+        report.warn(format!(
+            "rollback: in {release}, disk/du also enforces quotas on writes into image volumes \
+             and nested containers' images, so it can kill running tasks: check that no \
+             container's disk_used_bytes exceeds its disk_limit_bytes in /monitor/statistics"
+        ));
+    }
+
+    let store = Path::new(&flags.images.docker_store_dir);
+    if has_images(store) && !super::flags::given(argv).contains_key("docker_store_dir") {
+        report.warn(format!(
+            "rollback: the package of {release} uses another image store, so the agent would \
+             pull all images again: set --docker_store_dir={}",
             quote(store)
         ));
     }
