@@ -14,8 +14,7 @@ import sys
 import tempfile
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-#: Only `mesos` has this tag beside the release's. A site's own build of Apache Mesos may be named
-#: `mesos-master:1.11.0`, and `docker load` would take that name away from it.
+#: Every release has this tag, and one with its own number.
 TAG = "1.11.0"
 #: They share one layer. The daemons' images start as Mesosphere's do. A recipe that gives the
 #: master arguments replaces `Cmd`, and so keeps the replicated log.
@@ -77,11 +76,10 @@ def lay_out(root: pathlib.Path, architecture: str, layout: pathlib.Path) -> None
     new.parent.mkdir(parents=True)
     run("tar", "--numeric-owner", "--exclude=./dev/*", "-C", root, "-cf", new, ".")
     layer = blob(new, "layer.v1.tar")
-    release = RELEASE.read_text().strip()
+    tags = [TAG, RELEASE.read_text().strip()]
 
     manifests, for_old_engines = [], []
     for name, start in IMAGES.items():
-        tags = [TAG, release] if name == "mesos" else [release]
         settings = {
             "created": datetime.datetime.now(datetime.timezone.utc).isoformat(),
             "architecture": architecture,

@@ -54,14 +54,14 @@ def archive():
     shutil.rmtree(directory)
 
 
-def test_three_images_share_a_layer_and_only_one_has_the_tag_of_apaches_version(archive):
+def test_three_images_share_a_layer_and_have_two_tags_each(archive):
     with tarfile.open(archive) as files:
         entries = json.load(files.extractfile("manifest.json"))
         configs = [json.load(files.extractfile(one["Config"]))["config"] for one in entries]
         index = json.load(files.extractfile("index.json"))["manifests"]
 
-    tags = [[f"{name}:{our_release()}"] for name in ("mesos", "mesos-master", "mesos-slave")]
-    tags[0].insert(0, "mesos:1.11.0")
+    names = ["mesos", "mesos-master", "mesos-slave"]
+    tags = [[f"{name}:1.11.0", f"{name}:{our_release()}"] for name in names]
     assert [one["RepoTags"] for one in entries] == tags
     assert len({tuple(one["Layers"]) for one in entries}) == 1
     assert [(one.get("Entrypoint"), one.get("Cmd")) for one in configs] == [
@@ -71,7 +71,7 @@ def test_three_images_share_a_layer_and_only_one_has_the_tag_of_apaches_version(
     ]
 
     indexed = [one["annotations"]["io.containerd.image.name"] for one in index]
-    assert indexed == [f"docker.io/library/{tag}" for names in tags for tag in names]
+    assert indexed == [f"docker.io/library/{tag}" for two in tags for tag in two]
 
 
 def test_the_guide_works_as_written_and_the_masters_image_needs_no_argument(archive):
