@@ -3,6 +3,7 @@
 import concurrent.futures
 import os
 import pathlib
+import re
 import signal
 import time
 
@@ -50,6 +51,42 @@ def test_a_fatal_error_is_printed_despite_quiet(own_master, daemons):
     failed = daemons(clusters.OurAgent(master.address, {"quiet": "true"}, port=master.port)).start(wait=False)
     assert failed.process.wait(60) == 1
     assert "Address already in use" in failed.log()
+
+
+@pytest.mark.ours_only("Apache Mesos exits without a message under --quiet")
+def test_an_agent_that_was_marked_gone_says_so_at_each_exit_despite_quiet(own_master, daemons):
+    master = own_master()
+    gone = daemons(clusters.OurAgent(master.address, {"quiet": "true"})).start()
+    gone.until((gone.work_dir / "meta/slaves/latest/slave.info").exists, 60, "has stored its ID")
+    call = {"type": "MARK_AGENT_GONE", "mark_agent_gone": {"agent_id": {"value": gone.state()["id"]}}}
+    assert http.post_json(master.address, "/api/v1", call).status == 200
+
+    message = "Agent terminating because it was marked gone"
+    assert gone.process.wait(60) == 0 and message in gone.log()
+
+    # Each start has a new log.
+    gone.start(wait=False)
+    assert gone.process.wait(60) == 0 and gone.log().count(message) == 1
+
+
+@pytest.mark.ours_only("Apache Mesos advises 'rm' and 'docker rm'")
+def test_a_failed_recovery_advises_nothing_that_ends_tasks(own_master, daemons):
+    changed = daemons(clusters.OurAgent(own_master().address, {"attributes": "rack:r1"})).start()
+    link = changed.work_dir / "meta/slaves/latest"
+    changed.until((link / "slave.info").exists, 60, "has stored its ID")
+    agent_id = changed.state()["id"]
+
+    changed.kill()
+    changed.flags["attributes"] = "rack:r2"
+    changed.start(wait=False)
+    assert changed.process.wait(60) == 1
+
+    advice = changed.log().partition("Failed to perform recovery")[2]
+    assert "undo the change" in advice and f"Keep the work directory and the link {link}" in advice
+    assert not re.search(r"\brm\b|docker (kill|rmi)", advice)
+
+    changed.flags["attributes"] = "rack:r1"
+    assert changed.start().state()["id"] == agent_id
 
 
 @pytest.mark.ours_only("the timers of Apache Mesos follow the wall clock")

@@ -229,6 +229,8 @@ pub struct Agent {
 
     launches: crate::launches::Launches,
     metrics: Metrics,
+    /// Why the agent terminates, if a master has shut it down.
+    exit_reason: Option<String>,
     exited: bool,
 }
 
@@ -302,6 +304,7 @@ impl Agent {
             status_queries: BTreeMap::new(),
             launches: Default::default(),
             metrics: Metrics::default(),
+            exit_reason: None,
             exited: false,
             config,
         }

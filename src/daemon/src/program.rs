@@ -99,11 +99,19 @@ where
         Err(error) => Ended { code: 1, text: format!("Failed to initialize: {error}") },
     };
     match ended.code {
-        0 => tracing::info!("{}", ended.text),
+        0 => report_end(&ended.text, quiet),
         code => report_failure(code, &ended.text, quiet),
     }
     logging::flush();
     ExitCode::from(ended.code)
+}
+
+/// Logs why a daemon ends without an error. It reaches standard error even with `--quiet`.
+fn report_end(text: &str, quiet: bool) {
+    tracing::info!("{text}");
+    if quiet {
+        logging::errln!("{text}");
+    }
 }
 
 /// Logs a fatal error. It reaches standard error even with `--quiet`.

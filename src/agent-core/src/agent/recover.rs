@@ -120,23 +120,12 @@ impl Agent {
             1,
             format!(
                 "Failed to perform recovery: {message}\n\
-                 If recovery failed due to a change in configuration and you want to\n\
-                 keep the current agent id, you might want to change the\n\
-                 `--reconfiguration_policy` flag to a more permissive value.\n\
+                 If the agent's settings have changed, undo the change, or allow it with\n\
+                 `--reconfiguration_policy`. Do that before you reboot the machine.\n\
                  \n\
-                 To restart this agent with a new agent id instead, do as follows:\n\
-                 rm -f {latest}\n\
-                 This ensures that the agent does not recover old live executors.\n\
-                 \n\
-                 If you use the Docker containerizer and think that the Docker\n\
-                 daemon state is broken, you can try to clear it. But be careful:\n\
-                 these commands will erase all containers and images from this host,\n\
-                 not just those started by Mesos!\n\
-                 docker kill $(docker ps -q)\n\
-                 docker rm $(docker ps -a -q)\n\
-                 docker rmi $(docker images -q)\n\
-                 \n\
-                 Finally, restart the agent."
+                 Keep the work directory and the link {latest}\n\
+                 Without that link, the agent takes a new ID: its tasks end, and frameworks\n\
+                 lose its volumes. See docs/runbooks/daemon-down.md"
             ),
         );
     }

@@ -10,6 +10,17 @@ use crate::state::AgentState;
 /// A shutdown names no agent. With this reason, which all masters use, it is for one that has an ID.
 const MARKED_GONE: &str = "Agent has been marked gone";
 
+/// Why the agent exits after a master's shutdown with this message.
+fn exit_reason(message: &str) -> String {
+    match message {
+        "" => "the master has shut it down".to_owned(),
+        MARKED_GONE => "it was marked gone. The master refuses its ID from now on. To give it a \
+                        new ID, see docs/operate/agents.md"
+            .to_owned(),
+        _ => format!("the master has shut it down: {message}"),
+    }
+}
+
 impl Agent {
     /// `from` is `None` for a signal; then the agent unregisters.
     pub(super) fn shutdown(&mut self, from: Option<&Pid>, message: &str) {
@@ -25,6 +36,7 @@ impl Agent {
             }
             let because = if message.is_empty() { String::new() } else { format!(" because '{message}'") };
             info!(self, [from], "Agent asked to shut down by {from}{because}");
+            self.exit_reason = Some(exit_reason(message));
         } else if self.id.is_some() {
             self.note(format!("{message}; unregistering and shutting down"));
             let slave_id = self.slave_id().to_proto();
@@ -43,7 +55,10 @@ impl Agent {
     /// The end, once nothing is left.
     pub(super) fn exit_if_terminated(&mut self) {
         if self.state == AgentState::Terminating && self.frameworks.is_empty() {
-            self.exit(0, "Agent terminating");
+            match self.exit_reason.take() {
+                Some(reason) => self.exit(0, format!("Agent terminating because {reason}")),
+                None => self.exit(0, "Agent terminating"),
+            }
         }
     }
 }
