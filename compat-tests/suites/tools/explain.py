@@ -280,6 +280,37 @@ def test_the_answer_obeys_authentication_and_acls(site, agents, schedulers, tmp_
         machine.slave_id = None
 
 
+@pytest.fixture
+def declining(site, agents, schedulers):
+    """A framework that has declined the only agent, which has two CPUs."""
+    master, mesos = site()
+    agents(of=master, cpus=2)
+    scheduler = dev(schedulers, of=master).subscribe()
+    scheduler.decline(scheduler.offers(), **LONG_FILTER)
+    expect(mesos, "dev", {"sim": "filtered"})
+    return mesos, f"http://{master.address}/#/frameworks/{scheduler.framework_id}"
+
+
+@ours
+def test_without_a_size_a_decline_may_mean_that_the_task_fits_nowhere(declining):
+    mesos, _ = declining
+    assert re.search("may fit on no agent.*--resources.*REVIVE", mesos("explain offers dev"))
+    expect(mesos, "dev --resources cpus:4096", {"sim": "too_small"})
+
+    fitting = mesos("explain offers dev --resources cpus:1")
+    assert "Remedy: Wait" in fitting and "fit on no agent" not in fitting
+
+
+@ours
+@pytest.mark.skipif(not browser.DRIVER, reason="no chromedriver (Debian package chromium-driver)")
+def test_the_frameworks_page_asks_for_the_size_of_a_task_that_may_fit_nowhere(declining):
+    with browser.Browser() as window:
+        window.open(declining[1])
+        window.see("The task may fit on no agent", 60)
+        window.type("cpus:4096" + browser.ENTER, into="resources")
+        window.see("Ask for less, or add a larger agent", 60)
+
+
 @ours
 @pytest.mark.skipif(not browser.DRIVER, reason="no chromedriver (Debian package chromium-driver)")
 def test_the_frameworks_page_shows_the_reasons(site, agents, schedulers):

@@ -169,6 +169,7 @@ fn groups_of_role(
     question: &Question<'_>,
     role: &str,
     hosts: &[Host<'_>],
+    kind_of: fn(&Cause) -> Kind,
 ) -> Vec<Group> {
     let Witness {
         explainer, rights, ..
@@ -188,7 +189,7 @@ fn groups_of_role(
             None => Some(Cause::AgentDisconnected),
         };
         members
-            .entry(cause.as_ref().map_or(Kind::HIDDEN, Kind::of))
+            .entry(cause.as_ref().map_or(Kind::HIDDEN, kind_of))
             .or_default()
             .push((host, cause));
     }
@@ -249,13 +250,18 @@ pub fn report(extract: Extract, query: &Query, rights: &Rights) -> Result<Report
         report.groups.push(group_for_all(&witness, None, &cause));
         return Ok(report);
     }
+    let kind_of = if query.resources.is_empty() {
+        Kind::without_size
+    } else {
+        Kind::of
+    };
     let most = (MOST_PAIRS_OF_ROLE_AND_AGENT / hosts.len().max(1)).clamp(1, MOST_ROLES);
     for role in roles.iter().take(most) {
         let question = explainer.ask(framework, role, &query.resources);
         report.groups.extend(
             question
                 .iter()
-                .flat_map(|question| groups_of_role(&witness, question, role, &hosts)),
+                .flat_map(|question| groups_of_role(&witness, question, role, &hosts, kind_of)),
         );
     }
     if roles.len() > most {

@@ -34,6 +34,20 @@ impl Kind {
         "Add it to FrameworkInfo.capabilities.",
     );
 
+    /// Without the task's size, a framework that declines agents as too small looks like any other
+    /// that declines.
+    pub(super) fn without_size(cause: &Cause) -> Self {
+        match cause {
+            Cause::Allocator(Reason::Filtered { .. }) => Self {
+                remedy: "The task may fit on no agent. To check, give its size in --resources, \
+                    or in the web UI's form, such as 'cpus:4;mem:8192'. If it fits, wait, or have \
+                    the scheduler call REVIVE or use a shorter refuse_seconds.",
+                ..Self::of(cause)
+            },
+            _ => Self::of(cause),
+        }
+    }
+
     pub(crate) fn of(cause: &Cause) -> Self {
         match cause {
             Cause::Completed => blocking(
