@@ -13,7 +13,7 @@ from harness import http, plain_image
 from harness.cluster import BIN_DIR, Cluster
 from harness.hosts import ENVIRONMENT, Host
 from harness.scripted_registry import Registry, layer, special
-from harness.shown_output import steps, without_run_progress
+from harness.shown_output import Step, steps, without_run_progress
 from harness.waiting import eventually
 
 pytestmark = [
@@ -29,7 +29,7 @@ class Reader:
     def __init__(self, shell, output):
         self.shell = shell
         self.output = output
-        self.steps = steps("tutorial.md")
+        self.steps = []
 
     def enter(self, label, until="", meanwhile=lambda: None):
         """Types the next block, and returns what is printed until it has ended and `until` has appeared."""
@@ -39,6 +39,8 @@ class Reader:
         start = len(self.output.read_text())
         # Otherwise `mesos run` would take the shell's own input for piped data, and warn.
         typed = f"{{\n{script}}} </dev/null\necho END OF {label}"
+        # At its prompt, a reader's shell forgets the jobs that have ended.
+        print("jobs >/dev/null", file=self.shell.stdin)
         print(typed, file=self.shell.stdin, flush=True)
 
         def printed():
@@ -80,8 +82,13 @@ def reader(tmp_path):
     shell.communicate()
 
 
-def test_the_tutorial_leads_to_three_replicas_and_a_drain_without_an_outage(reader):
+def start_cluster(reader):
+    reader.steps = steps("tutorial.md")
     reader.enter("cluster", until="-- echo hello\n")
+
+
+def follow(reader):
+    """The blocks after the first."""
     assert "hello" in reader.enter("task").splitlines()
     failure = reader.enter("failure")
     assert "DB_URL is not set\nexit status 3\n" in failure and "TASK_FAILED" in failure
@@ -99,3 +106,17 @@ def test_the_tutorial_leads_to_three_replicas_and_a_drain_without_an_outage(read
     reader.enter("cleanup", until="Service web was torn down")
     eventually(lambda: reader.serving() == 0)
     assert reader.steps == []
+
+
+def test_the_tutorial_leads_to_three_replicas_and_a_drain_without_an_outage(reader):
+    """It does so a second time too, and leaves a cluster that the next guide can use."""
+    for _ in range(2):
+        start_cluster(reader)
+        follow(reader)
+
+    start_cluster(reader)
+    (start,) = (step for step in steps("guides/services.md") if step.label == "start")
+    script = start.script.replace("busybox:1.36", "busybox").rstrip()
+    reader.steps = [Step(start.page, start.label, f"{script} &\n")]
+    reader.enter("start", until="2/2 healthy")
+    assert "to reregister" not in reader.output.read_text()
