@@ -97,7 +97,7 @@ def test_a_restore_brings_back_no_order_that_kills_tasks(start, tmp_path, order)
     assert "keeps its tasks" in mesos(plan)
     assert "KILLS the tasks" in mesos(plan, "--keep-drains")
     assert "has no replicated log" not in mesos(plan)
-    assert "has no replicated log" in mesos(plan + "-typo")
+    assert "has no replicated log, as on a new machine" in mesos(plan + "-typo")
     mistyped = run(mesos, f"mesos registry restore {backup} --yes --work-dir {tmp_path}/typo")
     assert "has no replicated log" in mistyped.stderr
     assert "Restored" not in mistyped.stdout

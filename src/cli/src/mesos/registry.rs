@@ -142,7 +142,8 @@ fn restore(
     if !replaces {
         let directory = work_dir.display();
         remarks.push(format!(
-            "{directory} has no replicated log: check that it is the master's --work_dir."
+            "{directory} has no replicated log, as on a new machine. If a master has run here \
+             before, check that this is its --work_dir."
         ));
     }
     if preview.yes && !preview.plan {
