@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import pty
+import re
 import subprocess
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -49,6 +50,23 @@ def test_builds_that_all_report_1_11_0_are_told_apart(daemons, tmp_path):
                               "silent-000000": "unknown"}
     assert (status["next_step"]["id"], status["next_step"]["machines"]) == ("upgrade_agents", ["clusterd-000000", "genuine"])
     assert "1 agent: Apache Mesos 1.11.0" in table and "Next: upgrade the next batch" in table
+    assert re.search(r"^To roll back instead: .* agents first\. 1 agent left: ours\.$", table, re.M)
+
+
+def test_the_text_does_not_call_an_upgrade_between_our_releases_finished(daemons, tmp_path):
+    master = daemons(clusters.OurMaster()).start()
+    migrate = Migrate(tmp_path, master.address)
+    assert "Next: nothing." in migrate.output("status")
+
+    # Like our first releases, it reports no release number.
+    earlier = pages({}) | {"/help/metrics/prometheus": "help"}
+    with contextlib.closing(Fleet(master.address)) as fleet:
+        fleet.serve_pages("earlier", earlier)
+        fleet.join("earlier", 1, [])
+        status, table = migrate.report("status"), migrate.output("status")
+
+    assert "1 agent: Mesos in Rust\n" in table and "Next:" not in table
+    assert status["next_step"]["id"] == "done"
 
 
 def test_a_password_goes_only_to_daemons_that_ask_for_it(daemons, tmp_path, monkeypatch):

@@ -54,7 +54,7 @@ def test_each_difference_is_harmless_named_by_a_check_or_in_the_short_list():
 
 def test_the_short_list_has_exactly_the_titles_that_the_differences_name():
     items = entries(section("migration.md", "What no check finds"))
-    titles = {re.match(r"\*\*(.*?)\.\*\*", item)[1] for item in items}
+    titles = {re.match(r"(.*?):", item)[1] for item in items}
     assert titles == {mark["title"] for mark in marks() if mark["title"]}
 
 

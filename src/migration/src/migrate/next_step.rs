@@ -1,4 +1,6 @@
 //! The next safe step of a migration: masters before agents, the leader last, and no restart while a master is missing.
+//!
+//! A mixed cluster does not show in which direction it moves, so a rollback has a step too.
 
 use cli::mesos::output::counted;
 use client::model::AgentState;
@@ -54,6 +56,10 @@ fn is_other_build(machine: &&Machine) -> bool {
     machine.build.other_version().is_some()
 }
 
+fn is_ours(machine: &&Machine) -> bool {
+    matches!(machine.build, Build::Ours { .. })
+}
+
 pub fn of(machines: &[Machine]) -> Step<'_> {
     let is_too_old = |machine: &&Machine| {
         machine
@@ -87,9 +93,7 @@ fn of_masters(machines: &[Machine]) -> Option<Step<'_>> {
             }
         )
     };
-    let is_first = !machines
-        .iter()
-        .any(|machine| matches!(machine.build, Build::Ours { .. }));
+    let is_first = !machines.iter().any(|machine| is_ours(&machine));
     let before = if is_first {
         "run 'mesos migrate plan' and mesos-preflight. Then "
     } else {
@@ -148,7 +152,7 @@ fn of_agents(machines: &[Machine]) -> Option<Step<'_>> {
             .is_some_and(|agent| agent.state == AgentState::Disconnected)
     };
     let left = agents().filter(is_other_build).count();
-    let has_started = agents().any(|agent| matches!(agent.build, Build::Ours { .. }));
+    let has_started = agents().any(|agent| is_ours(&agent));
     step(
         "wait_for_agents",
         agents().filter(is_disconnected),
@@ -171,11 +175,39 @@ fn of_agents(machines: &[Machine]) -> Option<Step<'_>> {
             )
         })
     })
-    .or_else(|| {
-        step("check_agents", agents().filter(is_unknown), |names| {
-            format!("check these agents, whose build is unknown: {names}")
-        })
+    .or_else(|| check_agents(machines))
+}
+
+fn check_agents(machines: &[Machine]) -> Option<Step<'_>> {
+    let agents = machines.iter().filter(|machine| machine.agent().is_some());
+    step("check_agents", agents.filter(is_unknown), |names| {
+        format!("check these agents, whose build is unknown: {names}")
     })
+}
+
+/// What a rollback does in the place of `next`: agents before masters, the leader last. `None` if
+/// nothing is left to roll back, or if `next` is a wait or a check, which holds for both.
+pub fn of_rollback<'a>(machines: &'a [Machine], next: &Step<'_>) -> Option<Step<'a>> {
+    if !matches!(next.id, "upgrade_master" | "upgrade_agents") {
+        return None;
+    }
+
+    let (agents, masters): (Vec<_>, Vec<_>) = machines
+        .iter()
+        .filter(is_ours)
+        .partition(|machine| machine.agent().is_some());
+    let left = counted(agents.len(), "agent");
+    let agents = step("roll_back_agents", agents, |names| {
+        format!("follow the rollback guide for the agents first. {left} left: {names}")
+    });
+
+    let master = masters.into_iter().min_by_key(|master| master.is_leader());
+    let master = step("roll_back_master", master, |name| {
+        format!("follow the rollback guide for the master {name}")
+    });
+
+    // An agent whose build is unknown may be ours.
+    agents.or_else(|| master.map(|master| check_agents(machines).unwrap_or(master)))
 }
 
 #[cfg(test)]
@@ -286,6 +318,35 @@ mod tests {
         assert_eq!(
             next(&cluster(&masters, &[("?", "active"), ("ours", "active")])),
             "check_agents a0"
+        );
+    }
+
+    fn rollback(masters: &[&str], agents: &[(&str, &str)]) -> Option<String> {
+        let machines = cluster(masters, agents);
+        let step = of_rollback(&machines, &of(&machines))?;
+        Some(format!("{} {}", step.id, step.machines.join(",")))
+    }
+
+    #[test]
+    fn a_rollback_takes_the_agents_then_the_followers_then_the_leader() {
+        let agents = [("1.11.0", "active"), ("ours", "active")];
+        let steps = [
+            rollback(&["ours"; 3], &agents),
+            rollback(&["1.11.0"; 3], &agents),
+            rollback(&["ours", "1.11.0", "ours"], &agents[..1]),
+            rollback(&["ours", "1.11.0", "1.11.0"], &agents[..1]),
+        ];
+        let expected = ["agents a1", "agents a1", "master m2", "master m0"];
+        assert_eq!(steps, expected.map(|end| Some(format!("roll_back_{end}"))));
+        assert_eq!(rollback(&["1.11.0"; 3], &agents[..1]), None);
+    }
+
+    #[test]
+    fn no_master_is_rolled_back_while_a_build_is_unknown() {
+        assert_eq!(rollback(&["ours", "?", "1.11.0"], &[]), None);
+        assert_eq!(
+            rollback(&["ours", "ours", "1.11.0"], &[("?", "active")]).as_deref(),
+            Some("check_agents a0")
         );
     }
 

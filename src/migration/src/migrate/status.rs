@@ -6,11 +6,13 @@ use cli::mesos::Failure;
 use cli::mesos::options::Options;
 use cli::mesos::output::{self, Format, say};
 use cli::mesos::table::Table;
+use logging::version::RELEASE;
 use serde::Serialize;
 
 use super::build::{self, Build};
 use super::fleet::{self, Machine, Role};
-use super::{next_step, survey};
+use super::next_step::{self, Step};
+use super::survey;
 
 #[derive(Serialize)]
 struct Row<'a> {
@@ -104,7 +106,24 @@ pub async fn run(options: &Options) -> Result<u8, Failure> {
             output::counted(count, if is_agent { "agent" } else { "master" })
         ))?;
     }
-    output::heading(&format!("Next: {}.", step.text)).map(|()| 0)
+    print_steps(&machines, &step).map(|()| 0)
+}
+
+fn print_steps(machines: &[Machine], step: &Step<'_>) -> Result<(), Failure> {
+    // The migration is done, but an upgrade between our releases may not be.
+    if step.id == "done" && !machines.iter().all(runs_this_release) {
+        return Ok(());
+    }
+
+    output::heading(&format!("Next: {}.", step.text))?;
+    match next_step::of_rollback(machines, step) {
+        Some(back) => say(&format!("To roll back instead: {}.", back.text)),
+        None => Ok(()),
+    }
+}
+
+fn runs_this_release(machine: &Machine) -> bool {
+    matches!(&machine.build, Build::Ours { release: Some(release), .. } if release == RELEASE)
 }
 
 /// A follower that cannot hear a quorum has not joined, whatever its metrics say.

@@ -100,10 +100,11 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         checkpoints: found.iter().flatten().find_map(|all| all.slave.as_ref()),
     };
     let executors = tasks::check(&flags, predecessor, report).await;
-    if let Some((_, version)) = &running {
+    if let Some((answered, version)) = &running {
+        let name = peers::build_name(Daemon::Agent, answered, version).await;
         let risk = risk_of_downtime(&build, &executors);
         report.warn(format!(
-            "version {version} serves {address}: replace that agent with one quick restart{risk}"
+            "{name} serves {address}: replace that agent with one quick restart{risk}"
         ));
     }
 
@@ -116,9 +117,9 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
                 .await
                 .map_err(|text| report.not_checked(format!("the leader's version: {text}")))
                 .ok();
-            leader
-                .iter()
-                .for_each(|leader| report.fine(format!("the leading master is {leader}")));
+            if let Some(leader) = &leader {
+                report.fine(peers::describe_leader(leader).await);
+            }
             upgrade::check_masters(place, leader, report).await;
 
             if let Some(tls) = &tls {

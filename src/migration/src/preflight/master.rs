@@ -45,10 +45,11 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         && let Some((answered, version)) =
             upgrade::check_predecessor(place, upgrade::OF_MASTER, report).await
     {
-        report.warn(format!(
-            "version {version} serves {answered}: stop that master before you start this one"
-        ));
         let daemon = Daemon::Master;
+        let build = peers::build_name(daemon, &answered, &version).await;
+        report.warn(format!(
+            "{build} serves {answered}: stop that master before you start this one"
+        ));
         forks::check_predecessor(&answered, daemon, flags::given(&argv), None, report).await;
         address = answered;
     }
@@ -70,7 +71,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     if let Some(zk) = &flags.election.zk {
         match peers::leader(&zk.value).await {
             Ok(found) => {
-                report.fine(format!("the leading master is {found}"));
+                report.fine(peers::describe_leader(&found).await);
                 leader = found.address;
             }
             Err(text) => report.not_checked(format!("the leader's version: {text}")),

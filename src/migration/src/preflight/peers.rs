@@ -9,6 +9,7 @@ use serde::Deserialize;
 use zookeeper::MasterDetector;
 
 use super::tls;
+use crate::migrate::build::{self, Build};
 
 /// How long others may take to answer.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -56,6 +57,20 @@ pub async fn ask<T>(read: impl Future<Output = Result<T, Failure>>) -> Option<T>
 /// The version of the master or agent at `host:port`; `None` if nobody answers as one would.
 pub async fn version(address: &str) -> Option<String> {
     Some(ask(Server::new(address, access()).version()).await?.version)
+}
+
+/// What to call the daemon at `host:port`. Its version does not tell ours from Apache Mesos 1.11.0.
+pub async fn build_name(daemon: Daemon, address: &str, version: &str) -> String {
+    match build::identify(&server(daemon, address), None).await {
+        Build::Ours { .. } => "Mesos in Rust".to_owned(),
+        _ => format!("version {version}"),
+    }
+}
+
+/// The line of the report that names the leader.
+pub async fn describe_leader(leader: &Master) -> String {
+    let build = build_name(Daemon::Master, &leader.address, &leader.version).await;
+    format!("the leading master is {}, {build}", leader.address)
 }
 
 /// Whether anything accepts connections at `host:port`.
