@@ -61,22 +61,31 @@ def is_quiet(node):
     return len(framework["executors"]) == 1 and not removals
 
 
-def live_heap(node, file):
-    eventually(lambda: is_quiet(node), 120, "the ended tasks are collected")
+def sample(file):
     file.write_text("")
     eventually(lambda: len(file.read_text().split()) >= 10, 60, "the heap is sampled")
     return min(map(int, file.read_text().split()))
 
 
-@pytest.mark.usefixtures("docker_daemon")
-def test_the_live_heap_is_flat_after_short_tasks_of_all_four_kinds(tmp_path, capsys):
+def live_heap(node, file):
+    eventually(lambda: is_quiet(node), 120, "the ended tasks are collected")
+    return sample(file)
+
+
+def with_probe(tmp_path):
+    """The prefix of an agent that reports its live heap in the file `heap`."""
     probe = tmp_path / "live_heap.so"
     source = REPOSITORY / "compat-tests/programs/live_heap.c"
     subprocess.run(["cc", "-shared", "-fPIC", "-pthread", "-o", probe, source], check=True)
 
     # Freed blocks in the caches of threads would count as allocated.
     prefix = ["env", "GLIBC_TUNABLES=glibc.malloc.tcache_count=0"]
-    prefix += [f"LD_PRELOAD={probe}", f"LIVE_HEAP_FILE={tmp_path}/heap"]
+    return [*prefix, f"LD_PRELOAD={probe}", f"LIVE_HEAP_FILE={tmp_path}/heap"]
+
+
+@pytest.mark.usefixtures("docker_daemon")
+def test_the_live_heap_is_flat_after_short_tasks_of_all_four_kinds(tmp_path, capsys):
+    prefix = with_probe(tmp_path)
     flags = {
         "containerizers": "docker,mesos",
         "docker_socket": dockerd.SOCKET,
@@ -103,3 +112,31 @@ def test_the_live_heap_is_flat_after_short_tasks_of_all_four_kinds(tmp_path, cap
     first = min(heaps)
     remembered = max(0, min(done, HISTORY_TASKS) - first)
     assert heaps[done] - heaps[first] < TOLERANCE + remembered * HISTORY_BYTES_PER_TASK, heaps
+
+
+@pytest.mark.parametrize("gc_delay, most", [("1weeks", 7000), ("1secs", 1600)])
+def test_an_ended_task_needs_the_memory_of_the_sizing_page(tmp_path, capsys, gc_delay, most):
+    def has_settled():
+        if gc_delay == "1secs":
+            return is_quiet(node)
+        node.batch.pump()
+        return len(node.agent.state()["frameworks"][0]["executors"]) == 1
+
+    first, last = 100, 400
+    heaps = {}
+    flags = {"gc_delay": gc_delay, "max_completed_executors_per_framework": 5}
+    flags |= {"resources": "cpus:1000;mem:1000000;disk:100000", "gc_disk_headroom": 0}
+    with linux_agent(prefix=with_probe(tmp_path), **flags) as node:
+        node.batch.start("service", "exec sleep 100000")
+        for done in range(20, last + 1, 20):
+            names = [f"t{number:06}" for number in range(done - 20, done)]
+            node.batch.launch(names, "true")
+            node.batch.finish(names)
+            if done in (first, last):
+                eventually(has_settled, 120, "the executors have ended")
+                heaps[done] = sample(tmp_path / "heap")
+
+    each = (heaps[last] - heaps[first]) // (last - first)
+    with capsys.disabled():
+        print(f"\nWith --gc_delay={gc_delay}, {each} bytes for each ended task: {heaps}")
+    assert each < most
