@@ -114,4 +114,4 @@ def test_amounts_have_three_decimals_at_most_and_attributes_stay_exact(site):
         assert not re.search(r"\d\.\d{4}", text), text
 
     cpus = [row["cpu (allocated)"] for row in site.mesos.json("ps")]
-    assert cpus in (["0.1"] * 3, ["0.2"] * 3), "the limit, if any, includes the executor"
+    assert cpus == ["0.1"] * 3, "the default isolators report no limit"
