@@ -66,7 +66,8 @@ NAMES_EARLIER_RELEASES = {
 
 def links(page):
     """(target, anchor) of each relative link."""
-    found = re.findall(r'\]\((?!http)([^)#\s]*)#?([^)\s]*)(?:\s+"[^"]*")?\)', page.read_text())
+    prose = re.sub(r"(?ms)^ *```.*?^ *```", "", page.read_text())
+    found = re.findall(r'\]\((?!http)([^)#\s]*)#?([^)\s]*)(?:\s+"[^"]*")?\)', prose)
     return [((page.parent / path).resolve() if path else page, anchor) for path, anchor in found]
 
 
