@@ -18,9 +18,9 @@ pytestmark = [*MARKS, pytest.mark.needs("mesos-execute", "mesos-preflight")]
 GUIDE = "guides/containers.md"
 #: The blocks of each part. Every part ends with `undo`.
 PARTS = {
-    "docker": {"docker", "docker-task", "docker-check", "docker-kill"},
-    "cni": {"cni", "cni-task", "cni-check", "cni-kill"},
-    "gpus": {"gpus", "gpu-task"},
+    "docker": {"docker", "docker-task", "docker-check", "docker-kill", "docker-undo"},
+    "cni": {"cni", "cni-task", "cni-check", "cni-kill", "cni-undo"},
+    "gpus": {"gpus", "gpu-task", "gpus-undo"},
 }
 START_DOCKER = """
 setsid containerd &>/var/log/containerd.log &
@@ -47,6 +47,7 @@ def following(machines, part):
     with terminal(GUIDE, machines.host("agent1")) as reader:
         restart_with(machines, reader, part)
         yield reader
+        reader.do(f"{part}-undo")
         restart_with(machines, reader, "undo")
         assert reader.used == PARTS[part] | {"undo"}
 

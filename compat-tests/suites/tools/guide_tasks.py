@@ -40,3 +40,24 @@ def test_tasks_are_inspected_and_killed_and_none_is_left(machines):
         reader.wait("! pidof sleep")
         reader.run("kill %mesos-local")
         assert reader.unused() == set()
+
+
+def test_a_service_with_a_similar_name_keeps_its_task(machines):
+    host = machines.host("master1")
+    host.run("rm -rf ~/.mesos")
+
+    with terminal("guides/tasks.md", host, user="nobody") as reader:
+        reader.do("cluster")
+        reader.run("mesos run --name demo-api-gateway --replicas 1 -- sleep 7200 &>gateway.log &")
+        reader.wait("pidof sleep")
+        gateway = host.run("pidof sleep").split()
+
+        reader.do("service")
+        reader.see("list")
+        for label in "exec", "kill":
+            reader.do(label)
+
+        reader.see("check")
+        reader.do("force")
+        reader.run("mesos framework teardown demo-api --yes")
+        reader.wait(f'[ "$(pidof sleep)" = {gateway[0]} ]')

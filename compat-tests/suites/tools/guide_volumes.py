@@ -63,7 +63,7 @@ def test_on_an_installed_cluster_the_row_also_survives_a_restart_of_the_agent(si
         site.wait_registered()
         reader.do("read")
 
-        database = "/var/lib/mesos/volumes/roles/db/shop-data/shop.db"
+        database = "/var/lib/mesos/volumes/roles/demo-shop/shop-data/shop.db"
         site.run(f"test -s {database}", "agent1")
         reader.run(adapted("destroy"))
         site.wait(f"test ! -e {database}", "agent1")
