@@ -7,10 +7,10 @@ import tempfile
 
 import pytest
 
-from harness import dockerd
-from harness.cluster import BIN_DIR, SCRATCH
+from harness import dockerd, secured
+from harness.cluster import BIN_DIR, OurMaster, under
 from harness.docker_tasks import HOST_FILES, REASON, daemon  # noqa: F401
-from harness.linux_agent import linux_agent
+from harness.linux_agent import LinuxAgent
 from harness.messages import scalar
 from harness.persistent_volumes import volume
 from harness.waiting import eventually
@@ -26,7 +26,8 @@ ADD_ROW = "echo row >>data/rows"
 def agents_container(*options):
     """Yields its root directory, and the command that enters it."""
     paths = {one["host_path"] for one in HOST_FILES} | {BIN_DIR, "/etc/passwd", "/etc/group"}
-    shared = [f"--volume={path}:{path}:ro" for path in paths] + [f"--volume={SCRATCH}:{SCRATCH}"]
+    paths |= {secured.files()} if secured.ENABLED else set()
+    shared = [f"--volume={path}:{path}:ro" for path in paths]
     run = ["run", "-d", "--net=host", "--pid=host", *shared, *options]
     name = dockerd.docker(*run, dockerd.IMAGE, "sleep", "1000")
     try:
@@ -42,9 +43,16 @@ def agent_with_disk(disk, view, enter=(), **flags):
     source = {"type": "PATH", "path": {"root": str(disk)}}
     offered = [scalar("cpus", 4.0), scalar("mem", 1024.0)]
     offered.append(scalar("disk", 4.0, role="dev", disk={"source": source}))
-    flags |= {"launcher": "posix", "isolation": "posix/cpu", "resources": json.dumps(offered)}
+    flags |= {"resources": json.dumps(offered), "executor_reregistration_timeout": "15secs"}
 
-    with linux_agent(prefix=enter, executor_reregistration_timeout="15secs", **flags) as site:
+    with contextlib.ExitStack() as stack:
+        master = OurMaster({"allocation_interval": "50ms"})
+        stack.callback(master.remove)
+        agent = under(*enter)(master.start().address, flags)
+        stack.callback(agent.remove)
+        site = LinuxAgent(agent.start())
+        stack.callback(site.batch.scheduler.close)
+
         one, directory = volume(source=source), pathlib.Path(f"{view}{disk}/volumes/roles/dev/a")
         site.batch.accept(lambda _: [{"type": "CREATE", "create": {"volumes": [one]}}])
         eventually(directory.exists, 30, "the volume is created")

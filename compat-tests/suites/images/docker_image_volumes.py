@@ -4,6 +4,7 @@ import pytest
 
 from harness import dockerd
 from harness.docker_tasks import REASON, container, daemon  # noqa: F401
+from harness.long import long
 from harness.persistent_volumes import agent_with_volumes, directory_of, unmounted, volume
 from harness.waiting import eventually
 
@@ -14,6 +15,14 @@ pytestmark = [
 FLAGS = {"containerizers": "docker,mesos", "docker_socket": dockerd.SOCKET}
 SANDBOX = "/mnt/mesos/sandbox"
 ROWS = "1\n2\n3\n"
+#: While that file exists, the agent's `docker inspect` fails, and is logged there.
+REFUSING = """#!/bin/sh
+if [ -e {refused} ] && [ "$3" = inspect ] && grep -q mesos-agent /proc/$PPID/cmdline; then
+    echo "$@" >>{refused}
+    exit 1
+fi
+exec docker "$@"
+"""
 
 #: The volume's path, the image's VOLUME, and the image's links.
 COVERED = {
@@ -120,3 +129,48 @@ def test_an_empty_volume_that_is_covered_has_a_warning_also_after_a_restart(site
     site.restart()
     assert eventually(lambda: unmounted(site.agent.master), 60, "doctor still warns") == [line]
     site.kill(task)
+
+
+def test_a_client_without_the_socket_starts_its_task_with_a_warning(tmp_path):
+    wrapper = tmp_path / "docker"
+    wrapper.write_text(f'#!/bin/sh\nshift 2\nexec docker -H unix://{dockerd.SOCKET} "$@"\n')
+    wrapper.chmod(0o755)
+    path, declared, links = SPARED["elsewhere"]
+    info = container(image=image("unread", declared, links))
+
+    flags = FLAGS | {"docker": wrapper, "docker_socket": tmp_path / "missing"}
+    with agent_with_volumes("a", **flags) as own:
+        rows = rows_in(own)
+        assert own.run(add_row(path), info, resources=(volume("a", path),)) == ROWS + "4\n"
+        assert rows.read_text() == ROWS + "4\n"
+
+        (stderr,) = own.agent.work_dir.glob("slaves/*/frameworks/*/executors/*/runs/latest/stderr")
+        assert "cannot read the image's symbolic links" in stderr.read_text()
+        assert not dockerd.names("--filter", "status=created")
+
+
+@long
+def test_a_restarted_agent_stops_asking_about_a_container_that_has_ended(tmp_path):
+    wrapper, refused = tmp_path / "docker", tmp_path / "refused"
+    wrapper.write_text(REFUSING.format(refused=refused))
+    wrapper.chmod(0o755)
+
+    with agent_with_volumes(**FLAGS, docker=wrapper) as own:
+        tasks = [own.launch("sleep 1000", container(), resources=(volume(one),)) for one in "ab"]
+        found = [own.reaches(task, "TASK_RUNNING")["container_status"] for task in tasks]
+        ended, running = (status["container_id"]["value"] for status in found)
+
+        refused.touch()
+        own.restart()
+        eventually(lambda: ended in refused.read_text(), 60, "the agent asks")
+        own.kill(tasks[0])
+
+        def await_retries(count):
+            goal = refused.read_text().count(running) + count
+            eventually(lambda: refused.read_text().count(running) >= goal, 90, "the agent retries")
+
+        await_retries(1)
+        before = refused.read_text().count(ended)
+        await_retries(2)
+        assert refused.read_text().count(ended) == before
+        own.kill(tasks[1])

@@ -69,19 +69,17 @@ async fn follow(socket: &str, container: &str, path: &Path) -> Result<Option<Pat
         .map_err(|_| Error::timed_out("Docker does not respond"))?
         .map_err(|error| Error::program(error.to_string()))?;
 
+    // Podman describes a dangling link too, although its status is 404.
     let status = response.lines().next().unwrap_or_default();
-    if status.split(' ').nth(1) == Some("404") {
-        return Ok(None);
-    }
-
     match link_target(&response) {
         Some(target) if target.starts_with('/') => Ok(Some(target.into())),
         Some(_) => Ok(Some(path.to_owned())),
+        None if status.split(' ').nth(1) == Some("404") => Ok(None),
         None => Err(Error::program(format!("Docker responds with '{status}'"))),
     }
 }
 
-/// Docker has resolved it completely. It is empty unless the file is a link.
+/// Docker has resolved it completely. For other files, it is empty or their own path.
 fn link_target(response: &str) -> Option<String> {
     let mut headers = response.lines().filter_map(|line| line.split_once(':'));
     let (_, value) = headers.find(|(name, _)| name.eq_ignore_ascii_case(STAT_HEADER))?;

@@ -1,8 +1,8 @@
 """The harm that each build may do. Any other harm fails a case.
 
 Target upstream tests what this file says of Apache Mesos 1.11.0. For Mesos in Rust it has the rules
-of docs/guides/volumes.md: a volume with files is mounted or its task is refused, and only an empty
-one may stay out, with a warning.
+of docs/reference/volume-rules.md: a volume with files is mounted or its task is refused, and
+only an empty one may stay out, with a warning.
 """
 
 from .cases import Case, Launch
