@@ -9,6 +9,7 @@
 //! | `stability` | For how long has a task been healthy? |
 //! | `readiness` | May these agents be drained now? |
 //! | `moves` | What comes next: a wait, the move of one replica, or the drain? |
+//! | `plan` | What would become of each task on these agents? |
 //! | `rule` | How do the replicas of a service with a declared count leave? |
 //! | `stranded` | May a replica that cannot move stay down until the undrain? |
 //! | `updates` | Which updates must end first? |
@@ -29,6 +30,7 @@ mod losses;
 mod mobility;
 mod moves;
 mod obstacle;
+mod plan;
 mod preview;
 mod readiness;
 mod replacement;

@@ -159,8 +159,8 @@ impl<'a> Listing<'a> {
         Some(own_demand(listed))
     }
 
-    /// The master does not know which tasks form a group. All tasks of a default executor are taken
-    /// for one, as in Marathon. If that is wrong, a move waits in vain for the others' replacements.
+    /// The master does not know which tasks form a group. All tasks of a default executor count as
+    /// one, as in Marathon. If that is wrong, a move waits in vain for the others' replacements.
     fn add_executor(&self, replica: &mut Replica<'a>, key: Key<'a>, executor: &'a ExecutorInfo) {
         let mut others = self.tasks_of_executor[&key].clone();
         others.retain(|other| other.task_id.value != replica.task.id);

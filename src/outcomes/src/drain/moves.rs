@@ -8,11 +8,9 @@ use std::time::Duration;
 
 use proto::mesos::v1::master::response::GetState;
 
-use super::groups::{Group, GroupKey};
-use super::mobility::{Hindrance, Listing, Replica};
-use super::room::Room;
-use super::rule::{Departure, Service, no_room};
-use super::{AgentIds, Guard, Obstacle, Reading, Scene, Stranded, TaskKey, task_key};
+use super::mobility::Replica;
+use super::rule::no_room;
+use super::{AgentIds, Guard, Obstacle, Reading, Scene, task_key};
 use crate::Task;
 
 #[derive(Debug, PartialEq)]
@@ -33,26 +31,6 @@ pub struct Move {
     pub description: String,
     /// The IDs of the other tasks of its task group, which end with it.
     pub companions: Vec<String>,
-}
-
-/// What would become of the tasks on some agents.
-#[derive(Default)]
-pub(super) struct Plan<'a> {
-    pub(super) waits: Vec<Obstacle>,
-    moving: Vec<Replica<'a>>,
-    pub(super) stranded: Vec<(&'a GroupKey, Stranded)>,
-    /// The tasks of the stranded replicas.
-    unreplaced: BTreeSet<TaskKey>,
-    /// The tasks that have room elsewhere, or are stranded.
-    placed: BTreeSet<TaskKey>,
-    /// Those of them that do not stop together with other replicas.
-    pub(super) stopped_singly: BTreeSet<TaskKey>,
-    /// A line for each declared service whose replicas are drained together.
-    pub(super) not_moving: Vec<String>,
-    /// The services that are drained, and for which the moves leave no room.
-    pub(super) crowded_out: Vec<&'a GroupKey>,
-    /// The services that are drained, and have a replica that needs its agent's volume.
-    pub(super) with_volumes: Vec<&'a GroupKey>,
 }
 
 impl Guard {
@@ -144,128 +122,5 @@ impl Guard {
     fn has_moved_from(&self, scene: &Scene<'_>, agents: &AgentIds) -> bool {
         let mut replicas = scene.declared().flat_map(|service| &service.group.tasks);
         replicas.any(|task| agents.contains(&*task.agent_id) && self.was_evicted(scene, task))
-    }
-
-    /// The room on the agents that stay in service.
-    pub(super) fn room<'a>(&self, scene: &Scene<'_>, state: &'a GetState) -> Room<'a> {
-        let agents = scene.reading.now.agents.iter();
-        let silent = agents.filter(|agent| !agent.connected);
-
-        let mut excluded = self.settings.selected.clone();
-        excluded.extend(silent.map(|agent| agent.id.to_string()));
-        Room::new(state, &excluded, &self.ending_tasks(scene))
-    }
-
-    pub(super) fn plan<'a>(
-        &self,
-        scene: &'a Scene<'a>,
-        agents: &AgentIds,
-        state: &'a GetState,
-    ) -> Plan<'a> {
-        let listing = Listing::new(scene, state);
-        let mut room = self.room(scene, state);
-        let mut plan = Plan::default();
-        let mut waiting = BTreeSet::new();
-
-        for (service, verdict) in self.judge(scene, &listing, &mut room) {
-            if scene.remaining_on(service.group, agents).is_empty() {
-                continue;
-            }
-
-            match scene.awaited_update(service, &verdict).map_or(verdict, Err) {
-                Ok(departure) => plan.add(scene, agents, service, departure),
-                Err(obstacle) => {
-                    waiting.insert(service.key);
-                    plan.waits.push(obstacle);
-                }
-            }
-        }
-
-        for (key, group) in &scene.groups {
-            if group.is_listed && !waiting.contains(key) {
-                let replicas = plan.drained_replicas(scene, agents, group, &listing);
-                self.plan_drained(scene, key, replicas, &mut room, &mut plan);
-            }
-        }
-        plan
-    }
-
-    /// For the replicas of a service that the drain itself kills, wherever they may run next.
-    fn plan_drained<'a>(
-        &self,
-        scene: &Scene<'a>,
-        key: &'a GroupKey,
-        replicas: Vec<Replica<'a>>,
-        room: &mut Room<'_>,
-        plan: &mut Plan<'a>,
-    ) {
-        let demands = replicas.iter().map(|one| &one.demand);
-        if demands.clone().any(|demand| demand.has_volume) {
-            match self.earlier_loss(scene, key, &scene.groups[key]) {
-                Some(obstacle) => plan.waits.push(obstacle),
-                None => plan.with_volumes.push(key),
-            }
-        }
-        if !room.take(demands.filter(|demand| !demand.has_volume)) {
-            plan.crowded_out.push(key);
-        }
-    }
-}
-
-impl<'a> Plan<'a> {
-    /// Adds the part of a departure that is due before or with the drain of `agents`.
-    fn add(
-        &mut self,
-        scene: &Scene<'_>,
-        agents: &AgentIds,
-        service: Service<'a>,
-        departure: Departure<'a>,
-    ) {
-        let is_next = |replica: &Replica<'_>| agents.contains(&*replica.task.agent_id);
-        let mut tasks: Vec<_> = departure.moving.iter().flat_map(Replica::tasks).collect();
-
-        let stranded = departure.stranded.filter(|(replica, _)| is_next(replica));
-        if let Some((replica, pin)) = &stranded {
-            tasks.extend(replica.tasks());
-            self.unreplaced.extend(replica.tasks().map(task_key));
-            let stranded = Stranded::new(scene, service, *pin);
-            self.stranded.push((service.key, stranded));
-        }
-
-        let keys = tasks.into_iter().map(task_key);
-        if !matches!(
-            departure.hindrance,
-            Some(Hindrance::NoRoom | Hindrance::Volume)
-        ) {
-            self.placed.extend(keys.clone());
-        }
-        if let Some(hindrance) = departure.hindrance {
-            let name = service.key.describe(&scene.index);
-            let line = format!("Not moving {name} one replica at a time: {hindrance}");
-            self.not_moving.push(line);
-            return;
-        }
-        self.stopped_singly.extend(keys);
-
-        // Replicas on later agents leave now if the count would otherwise stay short for good.
-        let is_due =
-            |one: &Replica<'_>| is_next(one) || scene.is_sick(one.task) || stranded.is_some();
-        self.moving
-            .extend(departure.moving.into_iter().filter(is_due));
-    }
-
-    /// The group's replicas on `agents` that no departure has placed.
-    fn drained_replicas(
-        &self,
-        scene: &Scene<'_>,
-        agents: &AgentIds,
-        group: &Group<'a>,
-        listing: &Listing<'a>,
-    ) -> Vec<Replica<'a>> {
-        let tasks = scene.remaining_on(group, agents).into_iter();
-        tasks
-            .filter(|task| !self.placed.contains(&task_key(task)))
-            .filter_map(|task| listing.replica(task))
-            .collect()
     }
 }

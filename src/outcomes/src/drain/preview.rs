@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use proto::mesos::v1::master::response::GetState;
 
-use super::moves::Plan;
+use super::plan::Plan;
 use super::readiness::NOT_SUBSCRIBED;
 use super::{AgentIds, Guard, Obstacle, Reading, Scene, Settings, Stranded, groups, task_key};
 use crate::Observation;
@@ -18,7 +18,7 @@ pub struct Preview {
     pub not_moving: Vec<String>,
     /// The services whose replicas leave one at a time.
     pub movable: BTreeSet<String>,
-    /// The services that would lack a replica until the undrain, as in [`Guard::stranded_services`].
+    /// As in [`Guard::stranded_services`].
     pub stranded: Vec<Stranded>,
     /// A line for each service whose replicas are killed, and then awaited in vain.
     pub unreplaced: Vec<String>,
