@@ -234,12 +234,19 @@ def test_the_gate_checks_its_host_before_the_first_part(tmp_path):
     clone.write({CHECK_HOST: "#!/bin/sh\necho missing: writable cgroups v1\nexit 1\n"})
     clone.commit()
     assert clone.run("--gate") == (1, "missing: writable cgroups v1\n")
+    assert clone.run("--gate", "--check") == (1, "missing: writable cgroups v1\n")
 
     # A part of the gate that is started by its name counts too, unless it has no cases.
     status, text = clone.run("--long", "ci", "upgrade", "seeds", "ours-example")
     failed = re.findall(r"^(\S+): FAILED: missing: writable cgroups v1", text, re.M)
     assert (status, failed) == (1, ["ci", "upgrade"])
     assert "2 of 4 parts passed" in text
+
+
+def test_the_check_of_a_host_that_fits_starts_no_part(tmp_path):
+    clone = Clone(tmp_path, GATE, GATE_SUITES)
+    assert clone.started("--gate", "--check") == []
+    assert (clone.results / "calls").read_text() == "check-host \n"
 
 
 def test_only_the_parts_of_the_gate_are_strict(gated):
@@ -280,6 +287,32 @@ def test_a_suite_runs_on_apache_mesos_only_when_it_has_changed(tmp_path):
     assert clone.run("--long", "--record")[0] == 0
     clone.change("next-release")
     assert clone.started("--long", "--changed-suites") == []
+
+
+def test_the_rotation_does_not_exit_with_0_for_a_run_that_does_not_count(tmp_path):
+    part = 'untidy = { command = "touch left-behind", needs = [] }'
+    clone = Clone(tmp_path, f"gate = []\n[long_form]\n[groups]\n[parts]\n{part}\n")
+    assert clone.started("--long", "--oldest", status=1) == ["untidy"]
+
+    status, text = clone.run("--long", "--oldest")
+    assert status == 2 and "untidy would not count with uncommitted changes" in text
+
+
+@pytest.mark.parametrize(
+    "part, reason, status",
+    [
+        ("upstream-example", "changes the machine: scripts/cgroups2 runs it", 0),
+        ("upstream-example", "not installed: jq", 77),
+        ("ours-example", "changes the machine: scripts/cgroups2 runs it", 77),
+    ],
+    ids=["nothing-to-run", "missing-program", "ours"],
+)
+def test_only_a_part_without_cases_for_apache_mesos_may_skip_all(tmp_path, part, reason, status):
+    clone = Clone(tmp_path, GATE, GATE_SUITES)
+    report = f"SKIPPED 2: ours_only: why\nSKIPPED 1: {reason}\n0 passed, 0 failed, 3 skipped"
+    clone.write({"compat-tests/run": f"#!/bin/sh\necho '{report}'\n"})
+    clone.commit()
+    assert clone.started("--long", part, status=status) == [part]
 
 
 def test_a_changed_part_or_tree_does_not_count(tmp_path):

@@ -26,7 +26,8 @@ Runs the parts that you name, or else all parts that have not passed for this co
 takes at most 45 minutes on two cores once it is built.
 
 A run does not count if the tree has uncommitted changes, if MESOS_BIN_DIR has programs of another
-commit, or if --suite, -k or a variable changes the part."""
+commit, or if --suite, -k or a variable changes the part. --oldest and --changed-suites refuse such
+a run."""
 RESULTS_HELP = """\
 Logs, reports and results go to .cache/parts (PARTS_DIR). The exit status is 1 if a part failed, and
 otherwise 77 if one could not run."""
@@ -37,6 +38,16 @@ def new_parser(mode: str, description: str) -> argparse.ArgumentParser:
     parser.description, parser.epilog = description, RESULTS_HELP
     parser.add_argument("--list", action="store_true", help="print the parts with their estimated and last measured minutes")
     parser.add_argument("--summary", nargs="?", const="HEAD", metavar="COMMIT", help="print the results; fails unless all passed")
+    return parser
+
+
+def gate_parser() -> argparse.ArgumentParser:
+    parser = new_parser("--gate", GATE_HELP)
+    parser.add_argument(
+        "--check",
+        action="store_true",
+        help="only check this machine, and install the missing packages if it fits",
+    )
     return parser
 
 
@@ -103,9 +114,25 @@ def run_all(parts: list[Part], selection: list[str]) -> int:
     return 1 if results.FAILED in outcomes else running.SKIPPED if results.COULD_NOT_RUN in outcomes else 0
 
 
+def refuse_void(
+    parser: argparse.ArgumentParser, due: list[Part], commit: str, selection: list[str]
+) -> None:
+    """Otherwise the parts would run for hours, and their results would not count."""
+    for part in due:
+        if void := running.why_void(part, commit, selection):
+            parser.error(f"{part.name} would not count {void}")
+
+
+def check_host() -> int:
+    return subprocess.call([plan.ROOT / running.CHECK_HOST])
+
+
 def run_gate(words: list[str]) -> int:
-    parser, suites = new_parser("--gate", GATE_HELP), plan.sources()
+    parser, suites = gate_parser(), plan.sources()
     arguments = parser.parse_args(words)
+    if arguments.check:
+        return check_host()
+
     commit = chosen_commit(parser, arguments.summary)
     parts = [part for part in plan.read(suites) if part.gate]
     parts = gate.with_page_readers(parts, list(suites), results.read(RECORD), commit)
@@ -115,13 +142,9 @@ def run_gate(words: list[str]) -> int:
     if arguments.summary:
         return print_summary(parts, commit)
 
-    # Otherwise the gate would run for hours, and its results would not count.
     due = not_passed(parts, commit)
-    for part in due:
-        if void := running.why_void(part, commit, []):
-            parser.error(f"{part.name} would not count {void}")
-
-    if due and subprocess.call([plan.ROOT / running.CHECK_HOST]):
+    refuse_void(parser, due, commit, [])
+    if due and check_host():
         return 1
 
     status = run_all(due, [])
@@ -173,11 +196,15 @@ def run_long(words: list[str]) -> int:
     if selection and not all(part.suites or part.name == "last-release" for part in parts):
         parser.error("--suite and -k apply only to parts that run suites")
 
-    named_only = arguments.parts and not (arguments.oldest or arguments.changed_suites)
-    due = parts if named_only else not_passed(parts, commit)
+    for_release = arguments.oldest or arguments.changed_suites
+    due = parts if arguments.parts and not for_release else not_passed(parts, commit)
+    if for_release:
+        refuse_void(parser, due, commit, selection)
+
+    # A release relies on the exit status, and the tree may change during the run.
     status = run_all(due * arguments.rounds, selection)
-    print_summary(parts, commit)
-    return status
+    verdict = print_summary(parts, commit)
+    return (status or verdict) if for_release else status
 
 
 if __name__ == "__main__":

@@ -14,6 +14,8 @@ from .results import COULD_NOT_RUN, FAILED, PASSED, Result
 
 TIMED_OUT, SKIPPED = 124, 77
 CHECK_HOST = "scripts/internal/parts/check-host"
+#: The reasons of cases that no machine runs in an upstream-* part.
+NOT_FOR_UPSTREAM = re.compile(r"^ours_only: |: scripts/(cgroups2 runs|test --long sets) it$")
 PACKAGING = """[ "$(id -u)" -ne 0 ] || [ "$(type -P rpmbuild debootstrap | wc -l)" -eq 2 ] ||
 apt-get install -y -qq --no-install-recommends rpm debootstrap"""
 
@@ -78,8 +80,16 @@ def timeout_minutes(part: Part) -> int:
     return 2 * part.max_minutes
 
 
+def judge_skipped(part: Part, text: str) -> tuple[str, str]:
+    """A run in which everything was skipped has not passed, unless there was nothing to run."""
+    reasons = re.findall(r"^SKIPPED \d+: (.*)", text, re.M)
+    if part.validates_tests() and reasons and all(map(NOT_FOR_UPSTREAM.search, reasons)):
+        return PASSED, "these suites have no case for Apache Mesos"
+    return COULD_NOT_RUN, "; ".join(reasons)
+
+
 def judge(part: Part, status: int, text: str) -> tuple[str, str]:
-    """The outcome of a run and a note. A run in which everything was skipped has not passed."""
+    """The outcome of a run and a note."""
     last = last_line(text)
     if status == TIMED_OUT:
         return FAILED, f"stopped after {timeout_minutes(part)} minutes"
@@ -88,7 +98,7 @@ def judge(part: Part, status: int, text: str) -> tuple[str, str]:
     if status:
         return FAILED, last
     if last.startswith("0 passed"):
-        return COULD_NOT_RUN, "; ".join(re.findall(r"^SKIPPED \d+: (.*)", text, re.M))
+        return judge_skipped(part, text)
     lacking = "".join(re.findall(r"^could not be shown on this machine.*\n((?:.+\n)+)", text, re.M))
     notes = [f"{cases} cases lack {what}" for what, cases in re.findall(r"^(.+?) +(\d+)  ", lacking, re.M)]
     notes += [f"{case} passed only when retried" for case in re.findall(r"^UNSTEADY (.+?) passed only", text, re.M)]
