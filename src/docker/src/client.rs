@@ -78,6 +78,11 @@ impl Docker {
         self.command(["create", "--name", container, image, "true"])
     }
 
+    /// As [`Docker::create`], without the image's volumes. Only Podman's client knows this.
+    pub fn create_without_volumes(&self, container: &str, image: &str) -> Vec<String> {
+        self.command(["create", "--image-volume=ignore", "--name", container, image, "true"])
+    }
+
     /// Prints an archive with one file of a container.
     pub fn copy(&self, container: &str, path: &str) -> Vec<String> {
         self.command(["cp", &format!("{container}:{path}"), "-"])

@@ -40,10 +40,14 @@ impl Settings {
     }
 }
 
+pub(super) async fn is_podman(socket: &str) -> Result<bool, Unavailable> {
+    let response = ask(socket, "GET", "/_ping").await?.to_ascii_lowercase();
+    Ok(response.contains("\r\nlibpod-api-version:"))
+}
+
 async fn ping(socket: &str) -> Result<(), Unavailable> {
     // Podman has no containerd, and its `/version` is expensive.
-    let response = ask(socket, "GET", "/_ping").await?.to_ascii_lowercase();
-    if response.contains("\r\nlibpod-api-version:") {
+    if is_podman(socket).await? {
         return Ok(());
     }
 

@@ -15,7 +15,8 @@ use super::{Settings, availability, cli};
 use crate::error::Error;
 
 const STAT_HEADER: &str = "X-Docker-Container-Path-Stat";
-const STAT_TIMEOUT: Duration = Duration::from_secs(30);
+/// For each response of the daemon.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The real path of each of `paths`. They need not exist.
 pub async fn resolve(
@@ -25,8 +26,7 @@ pub async fn resolve(
 ) -> Result<BTreeMap<PathBuf, PathBuf>, Error> {
     // With such a name, the next agent removes the container as an orphan if this one does not.
     let name = docker::container_name(&uuid::Uuid::new_v4().to_string());
-    let created = cli::run(settings, &settings.docker.create(&name, image)).await?;
-    created.result?;
+    create(settings, &name, image).await?;
 
     let resolved = resolve_in(&settings.docker.socket, &name, paths).await;
 
@@ -35,6 +35,22 @@ pub async fn resolve(
         tracing::warn!("Failed to remove container {name}: {error}");
     }
     resolved
+}
+
+async fn create(settings: &Settings, name: &str, image: &str) -> Result<(), String> {
+    let docker = &settings.docker;
+    let is_podman = tokio::time::timeout(TIMEOUT, availability::is_podman(&docker.socket)).await;
+
+    // Podman shows a volume instead of the link at its path. Only its own client has this option.
+    if matches!(is_podman, Ok(Ok(true))) {
+        let created = cli::run(settings, &docker.create_without_volumes(name, image)).await?;
+        if created.result.is_ok() {
+            return Ok(());
+        }
+    }
+    cli::run(settings, &docker.create(name, image))
+        .await?
+        .result
 }
 
 async fn resolve_in(
@@ -63,7 +79,7 @@ async fn resolve_in(
 async fn follow(socket: &str, container: &str, path: &Path) -> Result<Option<PathBuf>, Error> {
     let query = libprocess::http::percent_encode(&path.to_string_lossy());
     let route = format!("/containers/{container}/archive?path={query}");
-    let response = tokio::time::timeout(STAT_TIMEOUT, availability::ask(socket, "HEAD", &route));
+    let response = tokio::time::timeout(TIMEOUT, availability::ask(socket, "HEAD", &route));
     let response = response
         .await
         .map_err(|_| Error::timed_out("Docker does not respond"))?

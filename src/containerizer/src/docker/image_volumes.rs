@@ -11,7 +11,6 @@ use std::time::Duration;
 use proto::json::{self, Value};
 use proto::mesos::Resource;
 
-use super::user::Image;
 use super::{Settings, Target, cli, image_links};
 use crate::Config;
 use crate::placement::{Obstacle, Placement, Placements, asked_path, site};
@@ -193,12 +192,16 @@ fn parse_container(inspected: &str) -> Option<Declared> {
         return None;
     };
 
-    let others = mounts
-        .iter()
-        .filter(|one| text(one, "Type") != Some("volume"));
-    let others = others.filter_map(|one| text(one, "Destination").map(PathBuf::from));
+    let anonymous = mounts.iter().filter(|mount| is_anonymous(mount));
+    let paths = anonymous.filter_map(|mount| text(mount, "Destination").map(str::to_owned));
+    Some(Declared::new(
+        text(container, "Image")?,
+        &Vec::from_iter(paths),
+    ))
+}
 
-    // Docker describes a container's configuration in the same way as an image's.
-    let declared = Declared::new(text(container, "Image")?, &Image::parse(inspected)?.volumes);
-    Some(declared.except(&Vec::from_iter(others)))
+/// Docker and Podman name such a volume with 64 hexadecimal digits.
+fn is_anonymous(mount: &Value) -> bool {
+    let name = text(mount, "Name").unwrap_or_default();
+    name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
