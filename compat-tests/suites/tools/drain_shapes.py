@@ -58,6 +58,17 @@ def test_a_database_without_labels_keeps_its_replica_while_another_is_down(site)
 
 
 @long
+def test_the_plan_knows_that_an_earlier_drain_left_a_database_without_labels_short(site):
+    start_machines(site)
+    Database(site, HOSTS, is_declared=False)
+    site.mesos("agent drain node1 --yes --wait=3m")
+
+    assert "would wait for service db" in warnings(site, "node2")
+    assert "on node1 has ended" in site.drain(f"node2 {BRIEF}", status=6)
+    assert sorted(site.healthy("db").values()) == ["node2", "node3"]
+
+
+@long
 def test_pods_move_one_at_a_time_with_their_sidecars(site):
     site.start(agents=2)
     Pods(site, ["node1", "node1"])

@@ -20,8 +20,8 @@ const REACTIVATED: &str = "somebody else has reactivated the agent";
 const OTHER_DRAIN: &str = "somebody else has just deactivated another of its agents";
 const SEVERAL_VOLUMES: &str = "several of its replicas cannot move, because they have volumes";
 
-const MAKE_ROOM: &str = "To keep a service up, add or undrain an agent, stop other work, \
-    or select fewer agents";
+const MAKE_ROOM: &str = "To keep a service up, add or undrain an agent that it may use, \
+    stop other work, or select fewer agents";
 const ONE_VOLUME_AT_A_TIME: &str = "To keep a service up, drain one agent at a time. \
     If its replicas share an agent, first move one's data to another agent";
 const AWAIT_JOB: &str = "To keep a service up, let the job finish, or add an agent";

@@ -43,17 +43,13 @@ pub async fn guarded(
     groups: &[AgentIds],
     settings: &Settings,
 ) -> Result<Vec<String>, Failure> {
-    let observed = Observed {
-        time: time::now(),
-        state: snapshot.clone(),
-        ..Observed::default()
-    };
+    let observed = observed_now(snapshot.clone());
     let reading = Observer::new(snapshot, &settings.selected).reading(&observed);
     let mut outages = outages(&reading.now, groups);
 
     // The operator API can want credentials that somebody who only reads the plan does not have.
-    let (preview, refusal) = match full_state(cluster).await {
-        Ok(state) => (preview(reading, settings, &state), None),
+    let (preview, refusal) = match full_preview(cluster, snapshot, settings).await {
+        Ok(preview) => (preview, None),
         Err(failure) if failure.kind == Kind::Denied => {
             let partial = Preview {
                 unchecked: preview(reading, settings, &GetState::default()).unchecked,
@@ -104,6 +100,28 @@ pub async fn guarded(
             .filter_map(|name| check_ignored(snapshot, name)),
     );
     Ok(warnings)
+}
+
+fn observed_now(state: Snapshot) -> Observed {
+    Observed {
+        time: time::now(),
+        state,
+        ..Observed::default()
+    }
+}
+
+/// Reads the tasks as the drain does, because `snapshot` does not show which of them an earlier
+/// drain has stopped.
+async fn full_preview(
+    cluster: &Cluster,
+    snapshot: &Snapshot,
+    settings: &Settings,
+) -> Result<Preview, Failure> {
+    let observed = observed_now(cluster.master.cluster_state().await?);
+    let state = full_state(cluster).await?;
+
+    let reading = Observer::new(snapshot, &settings.selected).reading(&observed);
+    Ok(preview(reading, settings, &state))
 }
 
 fn unchecked(services: &[String], settings: &Settings) -> Vec<String> {
