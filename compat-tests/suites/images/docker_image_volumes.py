@@ -23,6 +23,12 @@ if [ -e {refused} ] && [ "$3" = inspect ] && grep -q mesos-agent /proc/$PPID/cmd
 fi
 exec docker "$@"
 """
+#: A command waits while a file with its name is in that directory, and is logged there.
+HOLDING = """#!/bin/sh
+[ ! -e {held}/$3 ] || echo "$@" >>{held}/log
+while [ -e {held}/$3 ]; do sleep 0.1; done
+exec docker "$@"
+"""
 
 #: The volume's path, the image's VOLUME, and the image's links.
 COVERED = {
@@ -43,6 +49,7 @@ SPARED = {
     "beside-in-sandbox": ("data", f"{SANDBOX}/data2", {}),
     "sandbox-itself": ("data", SANDBOX, {}),
     "link-below-path": ("/db", "/var/log", {"db/log": "/var/log"}),
+    "ordinary": ("data", "/var/lib/postgresql/data", {}),
 }
 
 
@@ -71,6 +78,10 @@ def add_row(path):
     return f"cd $MESOS_SANDBOX; mkdir -p {path}/sub; echo 4 >>{path}/sub/rows; cat {path}/sub/rows"
 
 
+def await_no_unused_container():
+    eventually(lambda: not dockerd.names("--filter", "status=created"), 60, "it is removed")
+
+
 @pytest.mark.parametrize("name", COVERED)
 def test_a_task_fails_if_docker_would_hide_its_rows(site, name):
     path, declared, links = COVERED[name]
@@ -81,7 +92,7 @@ def test_a_task_fails_if_docker_would_hide_its_rows(site, name):
     assert f"'a' has files, but cannot be mounted at '{declared.rstrip('/')}'" in message
     assert "the image declares a VOLUME" in message
     assert rows.read_text() == ROWS
-    assert not dockerd.names("--filter", "status=created")
+    await_no_unused_container()
 
 
 @pytest.mark.parametrize("name", SPARED)
@@ -146,7 +157,34 @@ def test_a_client_without_the_socket_starts_its_task_with_a_warning(tmp_path):
 
         (stderr,) = own.agent.work_dir.glob("slaves/*/frameworks/*/executors/*/runs/latest/stderr")
         assert "cannot read the image's symbolic links" in stderr.read_text()
-        assert not dockerd.names("--filter", "status=created")
+        await_no_unused_container()
+
+
+def test_a_slow_look_into_the_image_fails_no_launch(tmp_path):
+    wrapper, held = tmp_path / "docker", tmp_path / "held"
+    wrapper.write_text(HOLDING.format(held=held))
+    wrapper.chmod(0o755)
+    held.mkdir()
+    path, declared, links = SPARED["ordinary"]
+    info = container(image=image("slow", declared, links))
+
+    flags = FLAGS | {"docker": wrapper, "executor_registration_timeout": "10secs"}
+    with agent_with_volumes("a", **flags) as own:
+        rows = rows_in(own)
+        for command in ("create", "pull", "rm"):
+            (held / command).touch()
+        task = own.launch(add_row(path), info, resources=(volume("a", path),))
+        eventually((held / "log").exists, 60, "the agent looks into the image")
+
+        # A later launch shows that the timeout has passed.
+        assert "did not register" in own.refusal(container(image="absent"))
+
+        (held / "create").unlink()
+        own.reaches(task, "TASK_FINISHED")
+        assert rows.read_text() == ROWS + "4\n"
+
+        (held / "rm").unlink()
+        await_no_unused_container()
 
 
 @long

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine;
@@ -20,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The real path of each of `paths`. They need not exist.
 pub async fn resolve(
-    settings: &Settings,
+    settings: &Arc<Settings>,
     image: &str,
     paths: Vec<PathBuf>,
 ) -> Result<BTreeMap<PathBuf, PathBuf>, Error> {
@@ -29,12 +30,16 @@ pub async fn resolve(
     create(settings, &name, image).await?;
 
     let resolved = resolve_in(&settings.docker.socket, &name, paths).await;
+    tokio::spawn(remove(Arc::clone(settings), name));
+    resolved
+}
 
-    let removed = cli::run(settings, &settings.docker.remove(&name)).await;
+/// This can hang, so no launch waits for it.
+async fn remove(settings: Arc<Settings>, name: String) {
+    let removed = cli::run(&settings, &settings.docker.remove(&name)).await;
     if let Err(error) = removed.and_then(|output| output.result) {
         tracing::warn!("Failed to remove container {name}: {error}");
     }
-    resolved
 }
 
 async fn create(settings: &Settings, name: &str, image: &str) -> Result<(), String> {

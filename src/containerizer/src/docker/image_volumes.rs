@@ -107,7 +107,7 @@ pub struct Covered {
 /// Looks into the image only if one of its volumes can be mounted after a persistent one.
 pub async fn covered(
     agent: &Config,
-    settings: &Settings,
+    settings: &Arc<Settings>,
     placements: &[Placement],
     declared: Declared,
 ) -> Covered {

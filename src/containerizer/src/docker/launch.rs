@@ -122,6 +122,9 @@ pub async fn prepare(
 }
 
 /// A kill does not wait for Docker. The search then goes on, to remove the container that it uses.
+///
+/// The launch counts as queued meanwhile. Docker copies the files of each `VOLUME` for that
+/// container, and no timeout limits the same work for the task's own.
 async fn find_covered(
     agent: &Arc<Config>,
     settings: Arc<Settings>,
@@ -136,7 +139,7 @@ async fn find_covered(
     let search =
         async move { image_volumes::covered(&agent, &settings, &placements, declared).await };
     tokio::select! {
-        covered = tokio::spawn(search) => covered.map_err(|error| error.to_string()),
+        covered = queues::wait(tokio::spawn(search)) => covered.map_err(|error| error.to_string()),
         () = queues::cancelled() => Err("Container destroyed while examining its image".to_owned()),
     }
 }
