@@ -62,7 +62,7 @@ pub fn preview(mut reading: Reading<'_>, settings: &Settings, state: &GetState) 
     Preview {
         obstacles,
         movable: movable_services(&scene, &agents, &plan),
-        unreplaced: without_replacement(&scene, &plan),
+        unreplaced: without_replacement(&scene, &plan, settings),
         unchecked: unchecked_services(&scene, &agents),
         stranded: plan.stranded.into_iter().map(|(_, one)| one).collect(),
         not_moving: plan.not_moving,
@@ -81,7 +81,7 @@ fn movable_services(scene: &Scene<'_>, agents: &AgentIds, plan: &Plan<'_>) -> BT
     services
 }
 
-fn without_replacement(scene: &Scene<'_>, plan: &Plan<'_>) -> Vec<String> {
+fn without_replacement(scene: &Scene<'_>, plan: &Plan<'_>, settings: &Settings) -> Vec<String> {
     let index = &scene.index;
     let mut lines = Vec::new();
     for key in &plan.crowded_out {
@@ -96,9 +96,14 @@ fn without_replacement(scene: &Scene<'_>, plan: &Plan<'_>) -> Vec<String> {
         }
     }
 
+    let fate = if settings.mark_gone {
+        "stops and loses its volume, because the agent never returns"
+    } else {
+        "stops until the undrain, because of its volume"
+    };
     for key in &plan.with_volumes {
         lines.push(format!(
-            "{} has a replica that stops until the undrain, because of its volume. \
+            "{} has a replica that {fate}. \
              The drain then exits with 6 unless that replica is replaced",
             key.describe(index)
         ));

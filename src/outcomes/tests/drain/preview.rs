@@ -10,7 +10,7 @@ impl Site {
         self.preview_with(&settings())
     }
 
-    fn preview_with(&self, settings: &Settings) -> Preview {
+    pub(super) fn preview_with(&self, settings: &Settings) -> Preview {
         let mut reading = self.reading.clone();
         reading.now.agents.push(Agent {
             id: "a".into(),

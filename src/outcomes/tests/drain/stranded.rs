@@ -191,6 +191,15 @@ fn a_stream_of_possible_jobs_delays_the_drain_but_does_not_fail_it() {
 }
 
 #[test]
+fn the_plan_promises_no_undrain_for_the_volume_of_an_agent_that_never_returns() {
+    let preview = Site::pinned("db@a db@y", Pin::Volume).preview_with(&Settings {
+        mark_gone: true,
+        ..settings()
+    });
+    assert!(preview.unreplaced[0].contains("loses its volume"));
+}
+
+#[test]
 fn an_agent_that_never_returns_strands_only_a_replica_that_is_on_every_machine() {
     let retiring = |tasks, pin| {
         let mut site = Site::pinned(tasks, pin);
