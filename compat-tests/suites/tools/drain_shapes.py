@@ -83,6 +83,23 @@ def test_pods_move_one_at_a_time_with_their_sidecars(site):
 
 
 @long
+def test_a_pod_without_room_stops_with_its_sidecar_in_each_drain_of_a_round(site):
+    site.start(agents=0)
+    for _ in range(2):
+        site.add_agent(resources="cpus:0.55;mem:1024;disk:100")
+    pods = Pods(site, ["node1", "node2"])
+
+    since = time.time()
+    for host in site.nodes:
+        # This scheduler does not check that a pod fits in an offer.
+        pods.avoided = set(site.nodes) - {host}
+        assert "no other agent has room" in site.drain(f"{host} {PATIENT}").splitlines()[-2]
+        site.mesos(f"agent undrain {host}")
+        site.settle("web", 2)
+    assert site.fewest_healthy("web", since) == 1
+
+
+@long
 def test_a_pinned_single_replica_is_down_and_holds_up_no_other_drain(site):
     site.start(agents=2)
     site.serve("cache", 1, "--on node1")

@@ -4,7 +4,8 @@
 //!
 //! Each seed checks that a drain kills no job, leaves no service two replicas short, and finishes
 //! once the faults are over. So must every update. The services have fixed ports, volumes, task
-//! groups or `--on`, and the drain selects the one or two agents of a rack.
+//! groups or `--on`, and the drain selects the one or two agents of a rack. Without faults, the
+//! drain must also finish when no agent gets more room.
 
 mod cluster;
 mod operator;
@@ -93,6 +94,19 @@ impl World {
         }
     }
 
+    /// Whether every service has its count, and none has two replicas in the rack. Nor is a single
+    /// replica there that could lack room.
+    fn is_healthy_and_spread(&self) -> bool {
+        self.teams.iter().all(|team| {
+            let replicas = self.cluster.of_team(team.number);
+            let in_rack = replicas
+                .filter(|one| one.is_alive() && one.agent < self.operator.selected)
+                .count();
+            let allowed = usize::from(team.wanted > 1 || team.is_pinned());
+            self.cluster.spared(team.number) == team.wanted && in_rack <= allowed
+        })
+    }
+
     /// The teams repair their services until `is_done`.
     fn settle(&mut self, goal: &str, is_done: fn(&Self) -> bool) {
         let deadline = self.cluster.now + PATIENCE_SECONDS;
@@ -131,6 +145,11 @@ fn choose_services(
         1 => services.push(("--name cache --on rack:r1", 1, "v1", Shape::Plain)),
         _ => {}
     }
+    if cluster.below(3) == 0 {
+        // Only one agent outside the rack can take these replicas.
+        let options = ["--name edge --on 0 --on 1", "--name edge --on 1 --on 2"];
+        services.push((options[selected - 1], 2, "v1", Shape::Plain));
+    }
 
     let shape = [Shape::Plain, Shape::Group][cluster.below(2)];
     services.push(("--name web", 2 + cluster.below(4), "v1", shape));
@@ -147,7 +166,7 @@ fn setting(name: &str, default: u64) -> u64 {
 fn no_service_is_two_replicas_short_and_drains_and_updates_finish() {
     let first = setting("RUN_FIRST_SEED", 0);
     let seeds = setting("RUN_SEEDS", 30);
-    let (mut moves, mut group_moves, mut pins) = (0, 0, Vec::new());
+    let (mut moves, mut group_moves, mut racks, mut pins) = (0, 0, 0, Vec::new());
 
     for seed in first..first + seeds {
         let mut world = World::new(seed);
@@ -178,6 +197,7 @@ fn no_service_is_two_replicas_short_and_drains_and_updates_finish() {
                     .iter()
                     .all(|agent| agent.state == AgentState::Draining)
             );
+            racks += u64::from(selected.len() > 1);
         }
 
         for agent in &mut world.cluster.agents {
@@ -199,7 +219,30 @@ fn no_service_is_two_replicas_short_and_drains_and_updates_finish() {
     let all_pins = [Pin::Volume, Pin::Labels, Pin::Room];
     let stranded = all_pins.map(|pin| pins.iter().filter(|one| **one == pin).count());
     assert!(
-        moves > seeds && group_moves > 0 && !stranded.contains(&0),
-        "the model hardly tests the drain: {moves} moves, {group_moves} of groups, {stranded:?}"
+        moves > seeds && group_moves > 0 && racks > 0 && !stranded.contains(&0),
+        "the model hardly tests the drain: {moves} moves, {group_moves} of groups, \
+         {racks} racks of two agents, {stranded:?}"
     );
+}
+
+#[test]
+fn the_drain_of_a_healthy_cluster_needs_no_more_room() {
+    let first = setting("RUN_FIRST_SEED", 0);
+    let seeds = setting("RUN_SEEDS", 100);
+    let mut pins = Vec::new();
+
+    for seed in first..first + seeds {
+        let mut world = World::new(seed);
+        if world.is_healthy_and_spread() {
+            world.operator.start();
+            world.settle("the end of the drain", |world| {
+                world.operator.has_finished()
+            });
+            pins.append(&mut world.operator.pins);
+        }
+    }
+
+    for pin in [Pin::Volume, Pin::Labels, Pin::Room] {
+        assert!(pins.contains(&pin), "no seed has a replica with {pin:?}");
+    }
 }

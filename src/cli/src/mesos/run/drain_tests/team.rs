@@ -123,6 +123,10 @@ impl Team {
         cluster.of_team(self.number).filter(|one| one.is_alive())
     }
 
+    pub fn is_pinned(&self) -> bool {
+        !self.template.options.on.is_empty() || matches!(self.shape, Shape::Volumes { .. })
+    }
+
     fn is_current(&self, process: &Process) -> bool {
         Some(process.program()) == self.template.options.program()
     }
