@@ -200,7 +200,6 @@ pub fn size_of(amounts: &Amounts) -> Size {
     SCALARS.map(|name| amount(amounts, name))
 }
 
-/// The first and last port of each range in a text such as `[80-80, 31000-32000]`.
 fn intersection(left: &[(u64, u64)], right: &[(u64, u64)]) -> Vec<(u64, u64)> {
     left.iter()
         .flat_map(|one| {
