@@ -4,12 +4,15 @@ import time
 
 import pytest
 
+from harness.batch import Batch
 from harness.cluster import Cluster
 from harness.long import long
+from harness.ports import free_port
 from harness.procedures import printed
 from harness.shown_output import step
 from harness.waiting import eventually
 from suites.tools.support.counted_services import Database
+from suites.tools.support.load_balancer import LoadBalancer, needs_haproxy
 from suites.tools.support.patching import (
     GUIDE,
     boot,
@@ -65,6 +68,33 @@ def test_three_machines_are_patched(site):
     site.mesos("agent deactivate node1")
     follow(site, "undo")
     assert {agent["state"] for agent in site.mesos.json("agent list")} == {"active"}
+
+
+@needs_jq
+@pytest.mark.open_cluster("simulated agents have no TLS")
+def test_the_script_continues_while_agents_run_different_versions(agents, site):
+    site.start()
+    agents(of=site.master, version="1.9.0")
+    assert "node1" in printed(site.mesos, "mesos doctor || true").partition("version_skew")[2]
+
+    assert "is reactivated" in patch_round(site, "sh patch-round node1")
+
+
+@needs_haproxy
+def test_the_load_balancer_disregards_a_namesake_in_another_framework(site):
+    port = free_port(keep=True)
+    site.start(agents=0)
+    site.add_agent(resources=f"cpus:2;mem:1024;ports:[{port}-{port}]")
+    site.serve("web", 1, "--port")
+    site.settle("web", 1)
+    (own,) = site.mesos.json("service show web")["addresses"]
+
+    namesake = Batch(site.master.address, "reports")
+    namesake.start("web", "sleep 3600")
+
+    with LoadBalancer(site.mesos, "web", follows=False) as balancer:
+        assert balancer.update() == 0
+        assert balancer.configured() == {f"{own['ip']}:{own['ports'][0]}"}
 
 
 def test_a_replica_is_moved_by_hand_and_its_new_rack_is_drained(site):
