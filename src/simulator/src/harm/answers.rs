@@ -60,7 +60,7 @@ impl World {
                 || self.status_may_be_lost(launch)
                 || self.missed_teardown(launch)
                 || self.continues_lost_task(launch)
-                || (launch.got_earlier_end && launch.arrived_at.is_none())
+                || (launch.got_earlier_end && self.is_unknown_to_agent(launch))
                 // A refusal names only the task ID, and is attributed to the latest launch with it.
                 || self.namesakes(launch).any(|other| {
                     other.accepted_at > launch.accepted_at && other.started() && other.ended
@@ -69,6 +69,14 @@ impl World {
                 format!("{} of {} got no status", launch.task, launch.scheduler)
             })
         })
+    }
+
+    /// The launch has not arrived, or its agent was restarted before it could write it.
+    fn is_unknown_to_agent(&self, launch: &Launch) -> bool {
+        let lost = Subject::LostWrites(launch.executor.agent);
+        launch
+            .arrived_at
+            .is_none_or(|arrival| self.has_cause(arrival, self.now, |cause| cause.subject == lost))
     }
 
     fn framework_was_removed(&self, launch: &Launch) -> bool {
