@@ -22,6 +22,7 @@ from harness.shown_output import step, without_run_progress
 from harness.waiting import eventually
 from harness.zookeeper import ZooKeeper
 from harness.cgroups import why_not
+from suites.tools.support.secured_hosts import wait_for_agents
 from harness.packages import PROGRAMS, make
 
 pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs(*PROGRAMS)]
@@ -133,6 +134,9 @@ def test_five_fresh_machines_become_a_cluster_that_is_upgraded_and_locked(
         row = re.search(rf"^\| {host.name[:-1]}s \|.*", (REPOSITORY / "docs/operate/tls-and-acls.md").read_text(), re.M)[0]
         for name in re.findall("`(.*?)`", row):
             shutil.copy(hosts[0].root / "etc/mesos/private" / name, host.root / "etc/mesos/private")
+    while "[clusters.batch.master]" not in hosts[0].run("cat ~/.mesos/config.toml"):
+        next(steps)
+    wait_for_agents(hosts[0])
     list(steps)
     share_and_maintain(hosts[0])
     uninstall(hosts[-1])

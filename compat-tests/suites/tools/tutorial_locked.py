@@ -15,6 +15,7 @@ from harness.hosts import Host
 from harness.images import forge
 from harness.shown_output import step, steps, without_run_progress
 from harness.waiting import eventually
+from suites.tools.support.secured_hosts import wait_for_agents
 
 pytestmark = [
     pytest.mark.ours_only("the manual is ours"),
@@ -67,11 +68,6 @@ def install(host):
 
     daemon = host.name[:-1]
     host.run(INSTALL.format(daemon=daemon, programs=PROGRAMS, flags=FLAGS[daemon]))
-
-
-def wait_for_agents(master1):
-    master1.run("""until [ $(mesos agent list --master master1 | grep -c True) = 2 ]
-                  do sleep 0.5; done""")
 
 
 def copy_secrets(master1, agent):
