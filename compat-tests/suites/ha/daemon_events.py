@@ -58,7 +58,8 @@ def test_an_agent_that_was_marked_gone_says_so_at_each_exit_despite_quiet(own_ma
     master = own_master()
     gone = daemons(clusters.OurAgent(master.address, {"quiet": "true"})).start()
     gone.until((gone.work_dir / "meta/slaves/latest/slave.info").exists, 60, "has stored its ID")
-    call = {"type": "MARK_AGENT_GONE", "mark_agent_gone": {"agent_id": {"value": gone.state()["id"]}}}
+    agent_id = {"value": gone.state()["id"]}
+    call = {"type": "MARK_AGENT_GONE", "mark_agent_gone": {"agent_id": agent_id}}
     assert http.post_json(master.address, "/api/v1", call).status == 200
 
     message = "Agent terminating because it was marked gone"

@@ -34,7 +34,8 @@ def test_the_registry_of_a_master_that_runs_is_read(target, daemons):
                           MESOS_AGENT_PROXY="false")
     finally:
         agent.close()
-    assert found["warning"] == [f"{build_of(master)} serves {master.address}: stop that master before you start this one"]
+    advice = "stop that master before you start this one"
+    assert found["warning"] == [f"{build_of(master)} serves {master.address}: {advice}"]
     assert any(text.endswith("can be read: 1 admitted agents, 0 unreachable") for text in found["ok"]), found
 
 
@@ -49,7 +50,8 @@ def test_an_agent_that_runs_tasks_could_be_taken_over(cluster, v1):
                 isolation="posix/cpu,posix/mem", systemd_enable_support="false")
     found = preflight("agent", *flags_of(same), status=0)
     assert any(text.endswith("1 running executors with 1 tasks") for text in found["ok"]), found
-    assert f"the leading master is {cluster.master.address}, {build_of(cluster.master)}" in found["ok"]
+    leader = f"the leading master is {cluster.master.address}, {build_of(cluster.master)}"
+    assert leader in found["ok"]
     # What a restart with other attributes would end with.
     found = preflight("agent", *flags_of(dict(same, attributes="rack:r2")), status=1)
     assert len(found["PROBLEM"]) == 1 and "Incompatible agent info detected" in found["PROBLEM"][0], found

@@ -49,7 +49,8 @@ def test_a_terminal_gets_both_streams_without_the_executors_lines(mesos, batch, 
     batch.wait(["both-1", "both-2"])
     assert printed(terminal.run("mesos task logs both-1")) == ["a", "b", "c", "d"]
     assert printed(terminal.run("mesos task logs both-1 -n 1")) == ["b", "d"]
-    assert sorted(printed(terminal.run("mesos task logs --all both -n 1"))) == ["[both-1] b", "[both-1] d", "[both-2] b", "[both-2] d"]
+    last_lines = sorted(printed(terminal.run("mesos task logs --all both -n 1")))
+    assert last_lines == ["[both-1] b", "[both-1] d", "[both-2] b", "[both-2] d"]
     assert sorted(printed(terminal.run("mesos task logs both-1 -f && echo")))[-4:] == ["a", "b", "c", "d"]
     assert mesos("task logs both-1") == "a\nb"
     assert "Add --all" in mesos("task logs both", status=2)

@@ -61,7 +61,8 @@ impl Launches {
     ) -> (Subject, Vec<Decision>) {
         let Some(framework) = state.frameworks.get(&key.0) else {
             // A launch can reach an agent after it has sent its report. Then only the updates show that the task runs.
-            // Nor does a report list a refused launch, whose update the agent would repeat for ever.
+            // Nor does a report list a refused launch, whose update the agent would repeat for
+            // ever.
             let is_unreported = is_live(update) || latest_state(update).is_none();
             let must_end = is_unreported && self.is_removed(state, &key.0);
             let shutdown = must_end.then(|| Decision::ShutDownFramework(key.0.clone()));
