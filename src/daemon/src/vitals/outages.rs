@@ -71,6 +71,14 @@ fn sample(host: &plugins::Host) -> BTreeMap<String, Sample> {
     modules.filter_map(sample_of).collect()
 }
 
+/// An outage must not hide that launches go unchecked: upgrades cause both at once.
+fn describe(outage: Option<String>, missing_methods: Option<String>) -> Option<String> {
+    match (outage, missing_methods) {
+        (Some(outage), Some(missing)) => Some(format!("{outage}, and {missing}")),
+        (outage, missing) => outage.or(missing),
+    }
+}
+
 /// The plug-ins of this daemon that do not work.
 #[derive(Clone)]
 pub struct Outages(Arc<watch::Sender<BTreeMap<String, String>>>);
@@ -101,8 +109,8 @@ impl Outages {
         loop {
             let failing = sample(&host).into_iter().filter_map(|(module, sample)| {
                 let outage = histories.entry(module.clone()).or_default().add(sample);
-                let outage = outage.or_else(|| host.missing_methods(&module))?;
-                Some((module, outage))
+                let problems = describe(outage, host.missing_methods(&module))?;
+                Some((module, problems))
             });
             self.0.send_replace(failing.collect());
             tokio::time::sleep(INTERVAL).await;
@@ -139,6 +147,18 @@ mod tests {
         let down = after(&[(5, true, 1), (12, false, 1)]);
         assert_eq!(down.as_deref(), Some("has been down for 12 s"));
         assert_eq!(after(&[(5, true, 1), (12, false, 1), (1, true, 2)]), None);
+    }
+
+    #[test]
+    fn restarts_do_not_hide_a_missing_method() {
+        let restarts = after(&[(5, true, 1), (5, true, 4)]);
+        let missing = Some("lacks a method".to_owned());
+
+        assert_eq!(
+            describe(restarts, missing.clone()).as_deref(),
+            Some("restarted 3 times within a minute, and lacks a method")
+        );
+        assert_eq!(describe(None, missing.clone()), missing);
     }
 
     #[test]
