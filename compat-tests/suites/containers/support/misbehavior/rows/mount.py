@@ -40,6 +40,7 @@ class Mount(Row):
         Fault.NONSENSE: Fails("mount/data.*Input/output error"),
         Fault.HUGE: Senseless("the kernel limits the size of each answer"),
     }
+    last_thread_hit: int | None = None
 
     @staticmethod
     def prepare() -> str | None:
@@ -55,6 +56,16 @@ class Mount(Row):
         self.server = threading.Thread(target=self.serve, args=(device,), daemon=True)
         self.server.start()
 
+    def fault_for(self, thread: int) -> Fault | None:
+        """If the lookup of a cached name fails, the kernel repeats it within the same system call.
+
+        A transient error therefore reaches the caller only if it lasts for the calling thread.
+        """
+        if fault := self.switch.take():
+            self.last_thread_hit = thread
+            return fault
+        return self.switch.get() if thread == self.last_thread_hit else None
+
     def serve(self, device: int) -> None:
         with open(device, "r+b", buffering=0) as kernel:
             while not self.stopping.is_set():
@@ -62,7 +73,7 @@ class Mount(Row):
                 operation, unique, node = struct.unpack_from("=4xIQQ", request) if request else (FORGET, 0, 0)
                 if operation in (FORGET, BATCH_FORGET, INTERRUPT):
                     continue
-                fault = self.switch.take()
+                fault = self.fault_for(struct.unpack_from("=32xI", request or b"")[0])
                 time.sleep(DELAY / 5 if fault == Fault.SLOW else 0)
                 while fault in (Fault.HANGS, Fault.RESTARTS) and self.switch.get():
                     if self.stopping.wait(0.1):
