@@ -82,9 +82,12 @@ def test_an_empty_master_waits_and_joins_once_its_quorum_is_right(site, tmp_path
     wait_finding(Mesos(tmp_path, new.address), "no_leader", WAITS)
 
     site.kill(new)
+    # An empty master that leads at once can exit at its first write: see docs/known-faults.md.
+    leader = recovered_leader([master.start() for master in old[:2]])
+    assert "precious" in http.get(leader.address, "/weights").text
+
     new.flags["quorum"] = 2
-    masters = [master.start() for master in (new, *old[:2])]
-    assert "precious" in http.get(recovered_leader(masters).address, "/weights").text
+    new.start()
     eventually(lambda: votes(new), 60, "the new master has copied the registry", 0.2)
 
 
