@@ -82,12 +82,14 @@ impl Master {
             );
             return;
         }
-        if self.refuse_gone(&from, &id) {
+        let hostname = message.slave.hostname.clone();
+        if self.refuse_gone(&from, &id, &hostname) {
             return;
         }
         match self.validated(told, arrived, &id, &from) {
             Err(text) => {
-                self.note_refusal(&from, None, "its registration is invalid");
+                let reason = "its registration is invalid";
+                self.note_named_refusal(&from, Some(id.as_str()), Some(&hostname), reason);
                 warning!(
                     self,
                     [id, self.refusal("REGISTER_AGENT", &text)],
@@ -122,7 +124,7 @@ impl Master {
     pub(super) fn take_next_report(&mut self, id: &AgentId) {
         if let Some((info, back)) = self.pending.next_reports.remove(id)
             && !self.is_leaving(id)
-            && !self.refuse_gone(&back.agent.pid, id)
+            && !self.refuse_gone(&back.agent.pid, id, &info.hostname)
         {
             self.consult_registry(info, back);
         }
@@ -150,7 +152,7 @@ impl Master {
     }
 
     /// An agent that was marked gone must end.
-    pub(super) fn refuse_gone(&mut self, from: &Pid, id: &AgentId) -> bool {
+    pub(super) fn refuse_gone(&mut self, from: &Pid, id: &AgentId, hostname: &str) -> bool {
         let gone = self.state.gone_agents.contains_key(id);
         if gone {
             warning!(
@@ -158,7 +160,8 @@ impl Master {
                 [id, from, self.refusal("REGISTER_AGENT", "marked gone")],
                 "Refusing re-registration of agent at {from} because it is already marked gone"
             );
-            self.note_refusal(from, None, &format!("agent {id} was marked gone"));
+            let reason = format!("agent {id} was marked gone");
+            self.note_named_refusal(from, Some(id.as_str()), Some(hostname), &reason);
             self.send(from, m::ShutdownMessage { message: Some("Agent has been marked gone".into()) });
         }
         gone

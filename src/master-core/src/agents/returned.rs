@@ -29,7 +29,7 @@ impl Master {
         let Returning { agent, digest, report, mut tasks, completed_tasks, executors, frameworks, .. } = back;
         let id = agent.id.clone();
         self.pending.reregistering.remove(&id);
-        if self.refuse_gone(&agent.pid, &id) || self.agent(&id).is_some() {
+        if self.refuse_gone(&agent.pid, &id, agent.info.hostname()) || self.agent(&id).is_some() {
             return;
         }
         let known = self.known_frameworks(&frameworks);
@@ -256,7 +256,7 @@ impl Master {
         let told = back.agent;
         let (id, from) = (told.id.clone(), told.pid.clone());
         self.pending.reregistering.remove(&id);
-        if self.refuse_gone(&from, &id) {
+        if self.refuse_gone(&from, &id, told.info.hostname()) {
             return;
         }
         let Some(agent) = self.agent(&id).cloned() else {

@@ -106,14 +106,27 @@ impl Master {
 
     /// `info` is absent if the peer did not get as far as registering.
     pub(crate) fn note_refusal(&mut self, from: &Pid, info: Option<&SlaveInfo>, reason: &str) {
+        let id = info.and_then(|info| info.id.as_ref());
+        let id = id.map(|id| id.value.as_str());
+        let hostname = info.map(|info| info.hostname.as_str());
+        self.note_named_refusal(from, id, hostname, reason);
+    }
+
+    /// `id` and `hostname` are what the agent claims.
+    pub(super) fn note_named_refusal(
+        &mut self,
+        from: &Pid,
+        id: Option<&str>,
+        hostname: Option<&str>,
+        reason: &str,
+    ) {
         let authenticated = matches!(self.caller, Some((Some(_), _)));
         let member = authenticated
             || self.agent_pids.contains_key(from)
             || self.state.trouble.links.contains(&from.address);
-        let id = info.and_then(|info| info.id.as_ref());
         let refusal = RefusedAgent {
-            agent: id.map(|id| AgentId::from(&*shortened(&id.value))),
-            hostname: info.map(|info| shortened(&info.hostname)),
+            agent: id.map(|id| AgentId::from(&*shortened(id))),
+            hostname: hostname.map(shortened),
             reason: shortened(reason),
             attempts: Attempts::add(None, self.now.instant),
         };
