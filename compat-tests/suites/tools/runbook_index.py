@@ -108,7 +108,8 @@ def test_every_sentence_of_doctors_remedies_stands_in_the_runbook():
 def refusals():
     """The causes that doctor quotes for a refused agent."""
     core = "".join(file.read_text() for file in REPOSITORY.glob("src/master-core/src/agents/*.rs"))
-    texts = re.findall(r'note_refusal\([^"\n]*"(.*?)"', core)
+    texts = re.findall(r'note_(?:named_)?refusal\([^"\n]*"(.*?)"', core)
+    texts += re.findall(r'let reason = [^"\n]*"(.*?)"\)?;\s*self\.note_(?:named_)?refusal', core)
     texts += re.findall(r'Some\("(it has .*?)"\.into\(\)\)', core)
 
     versions = (REPOSITORY / "src/master-core/src/validation/agent.rs").read_text()
