@@ -18,6 +18,7 @@ from typing import Any
 
 from backports import tar_filter
 from harness import dockerd, http, privileges
+from harness.bridges import BRIDGE_MAC
 from harness.cluster import BIN_DIR, REPOSITORY, Daemon, OurAgent, OurMaster, scratch
 
 #: Checkpoints and links hold absolute paths.
@@ -73,7 +74,8 @@ def own_network() -> Iterator[None]:
     with open("/proc/thread-self/ns/net") as before:
         change(libc.unshare(NEW_NETWORK))
         try:
-            for command in (["link", "set", "lo", "up"], ["link", "add", BRIDGE, "type", "bridge"],
+            for command in (["link", "set", "lo", "up"],
+                            ["link", "add", BRIDGE, "address", BRIDGE_MAC, "type", "bridge"],
                             ["address", "add", f"{GATEWAY}/24", "dev", BRIDGE], ["link", "set", BRIDGE, "up"]):
                 subprocess.run(["ip", *command], check=True)
             yield

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 
 from . import privileges
+from .bridges import BRIDGE_MAC
 from .cluster import SCRATCH
 from .containerd import Containerd
 from .waiting import eventually
@@ -106,7 +107,8 @@ class Dockerd:
         DIRECTORY.mkdir(parents=True)
         write_command()
         with open(DIRECTORY / "log", "ab") as log:
-            for change in (["link", "add", BRIDGE, "type", "bridge"], ["address", "add", ADDRESS, "dev", BRIDGE]):
+            for change in (["link", "add", BRIDGE, "address", BRIDGE_MAC, "type", "bridge"],
+                           ["address", "add", ADDRESS, "dev", BRIDGE]):
                 subprocess.run(["ip", *change], stderr=log)
         # The machine's daemon.json could contradict the options.
         (DIRECTORY / "daemon.json").write_text("{}")

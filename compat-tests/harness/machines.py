@@ -16,6 +16,7 @@ import tempfile
 from collections.abc import Iterable, Iterator
 
 from formats.machine import BRIDGE, GATEWAY
+from harness.bridges import BRIDGE_MAC
 from harness.cgroups import HIERARCHIES, remove_cgroup
 from harness.cluster import scratch
 from harness.hosts import ADDRESSES, ENVIRONMENT, HOSTS, control_groups
@@ -184,7 +185,8 @@ def guest(name: str) -> Machine:
     """The guest of scripts/cgroups2 itself."""
     assert os.environ.get("COMPAT_DISPOSABLE_MACHINE"), "this changes the machine"
     machine = Machine(name, [], pathlib.Path("/"))
-    machine.run(f"ip link add {BRIDGE} type bridge; ip link set {BRIDGE} up; hostname {name}")
+    machine.run(f"ip link add {BRIDGE} address {BRIDGE_MAC} type bridge")
+    machine.run(f"ip link set {BRIDGE} up; hostname {name}")
     machine.run("rm -f /etc/apt/apt.conf.d/*; mkdir -p /var/log/apt /var/lib/apt/lists/partial")
     for address in (GATEWAY, machine.address):
         machine.run(f"ip address add {address}/24 dev {BRIDGE}")

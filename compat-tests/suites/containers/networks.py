@@ -11,6 +11,7 @@ import pytest
 
 from formats.machine import own_network
 from harness import http
+from harness.bridges import BRIDGE_MAC
 from harness.cgroups import no_cgroup_is_left, why_not as why_no_cgroups  # noqa: F401
 from harness.cluster import BIN_DIR, SCRATCH, OurAgent, OurMaster
 from harness.cni import PLUGINS, addresses, container, ip, nat, why_not
@@ -55,7 +56,7 @@ def bridge():
     configure(network("second", "ptp", f"{PREFIX}.128/25", routes=[], dns={"nameservers": ["192.0.2.54"], "domain": "c.test"}))
     configure({"name": "mapped", "type": "mesos-cni-port-mapper", "chain": CHAIN, "excludeDevices": [BRIDGE], "delegate": network("ignored")})
     with own_network():
-        ip("link", "add", BRIDGE, "type", "bridge")
+        ip("link", "add", BRIDGE, "address", BRIDGE_MAC, "type", "bridge")
         ip("address", "add", f"{HOST}/25", "dev", BRIDGE)
         ip("link", "set", BRIDGE, "up")
         yield

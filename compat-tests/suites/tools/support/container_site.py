@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from harness import cgroups, cni, dockerd
+from harness.bridges import BRIDGE_MAC
 from harness.cluster import BIN_DIR
 
 NETWORK = "web"
@@ -42,7 +43,7 @@ def cni_flags(directory: Path) -> dict[str, Any]:
     """Creates the network. Its containers reach the agent, and clients its ports, at ADDRESS."""
     bridge = "run-web"
     if bridge not in cni.ip("link"):
-        cni.ip("link", "add", bridge, "type", "bridge")
+        cni.ip("link", "add", bridge, "address", BRIDGE_MAC, "type", "bridge")
         cni.ip("address", "add", f"{ADDRESS}/24", "dev", bridge)
         cni.ip("link", "set", bridge, "up")
 

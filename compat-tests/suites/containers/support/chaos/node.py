@@ -8,6 +8,7 @@ import subprocess
 import sys
 
 from harness import cgroups, dockerd
+from harness.bridges import BRIDGE_MAC
 from harness.cluster import BIN_DIR, CACHE, REPOSITORY, OurAgent, OurMaster
 from harness.namespaces import HOST
 from harness.scripted_registry import Registry
@@ -88,8 +89,7 @@ class Node:
             self.gates.install(plugin, script)
         addresses = {"type": "host-local", "subnet": "10.79.0.0/16", "dataDir": str(self.leases), "routes": [{"dst": "0.0.0.0/0"}]}
         network = {"cniVersion": "0.4.0", "name": NETWORK, "type": "bridge", "bridge": NETWORK, "isGateway": True, "ipam": addresses}
-        # A bridge would otherwise change its hardware address as containers leave.
-        subprocess.run(["ip", "link", "add", NETWORK, "address", "02:00:00:00:00:01", "type", "bridge"], check=True)
+        subprocess.run(["ip", "link", "add", NETWORK, "address", BRIDGE_MAC, "type", "bridge"], check=True)
         (self.directory / "networks").mkdir()
         (self.directory / "networks/chaos.conf").write_text(json.dumps(network))
         return {"network_cni_config_dir": self.directory / "networks", "network_cni_plugins_dir": self.gates.programs}
