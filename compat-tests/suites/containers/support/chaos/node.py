@@ -89,7 +89,8 @@ class Node:
             self.gates.install(plugin, script)
         addresses = {"type": "host-local", "subnet": "10.79.0.0/16", "dataDir": str(self.leases), "routes": [{"dst": "0.0.0.0/0"}]}
         network = {"cniVersion": "0.4.0", "name": NETWORK, "type": "bridge", "bridge": NETWORK, "isGateway": True, "ipam": addresses}
-        subprocess.run(["ip", "link", "add", NETWORK, "address", BRIDGE_MAC, "type", "bridge"], check=True)
+        add_bridge = ["ip", "link", "add", NETWORK, "address", BRIDGE_MAC, "type", "bridge"]
+        subprocess.run(add_bridge, check=True)
         (self.directory / "networks").mkdir()
         (self.directory / "networks/chaos.conf").write_text(json.dumps(network))
         return {"network_cni_config_dir": self.directory / "networks", "network_cni_plugins_dir": self.gates.programs}
