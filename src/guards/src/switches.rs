@@ -82,6 +82,8 @@ guards! {
     MetricsAcl = "metrics_acl",
     /// Reading the registry needs the permissions to see what is in it.
     RegistryAcl = "registry_acl",
+    /// A task gets each lasting volume that it asks for, or it fails before its command starts.
+    LastingVolumes = "lasting_volumes",
 }
 
 impl Guard {

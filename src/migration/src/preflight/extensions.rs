@@ -9,7 +9,10 @@ use super::{Report, flags};
 /// The first release that reads `--disabled_guards`. Earlier ones ignore its variable.
 const FIRST_WITH_GUARDS: Release = Release::Own(2);
 /// The guards that were added later, with their first release.
-const LATER_GUARDS: [(Guard, Release); 1] = [(Guard::FileCapabilities, Release::Own(10))];
+const LATER_GUARDS: [(Guard, Release); 2] = [
+    (Guard::FileCapabilities, Release::Own(10)),
+    (Guard::LastingVolumes, Release::Own(11)),
+];
 
 /// Names each such flag and value: as a warning, or as a problem if a rollback to `target` is planned.
 pub fn check<F: FlagSet>(
