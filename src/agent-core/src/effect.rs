@@ -197,15 +197,21 @@ pub struct Launch {
     pub task_volumes: Vec<mesos::Resource>,
 }
 
-/// The persistent volumes of a task.
+/// The volumes that a task asks for.
 #[derive(Debug, Clone)]
 pub struct TaskVolumes {
     /// Which.
     pub task: TaskId,
-    /// As the task asked for them.
+    /// Its own persistent volumes, as it asked for them.
     pub volumes: Vec<mesos::Resource>,
+    /// The persistent volumes of its executor.
+    pub executor_volumes: Vec<mesos::Resource>,
     /// A task in a group gets them in a container of its own.
     pub in_group: bool,
+    /// The volumes in the `ContainerInfo` of a task in a group.
+    pub declared: Vec<mesos::Volume>,
+    /// The user of a task in a group, with `--switch_user`.
+    pub user: Option<String>,
 }
 
 /// One thing to do.
@@ -310,7 +316,7 @@ pub enum Effect {
         ticket: Ticket,
         /// That of their executor.
         container: ContainerId,
-        /// Only those with persistent volumes.
+        /// Only those that ask for volumes, in the order of their groups.
         tasks: Vec<TaskVolumes>,
     },
     /// Asks for a container's status; answered by `ContainerStatus`.

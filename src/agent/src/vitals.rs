@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use agent_core::ids::TaskId;
-use agent_core::state::Framework;
+use agent_core::state::{Executor, Framework};
 use agent_core::{Snapshot, Time};
 use containerizer::{Containerizer, Stage};
 use daemon::vitals::{Directory, Launch, Outages, StuckContainers, UnmountedVolume, Vitals};
 use libprocess::Address;
 use libprocess::http::passwords::Passwords;
+use proto::mesos::Task;
 
 use crate::flags::AgentFlags;
 use crate::hidden_data::Monitor;
@@ -110,6 +111,7 @@ impl Reporter {
             let executor = executors.find(|one| one.container.as_str() == volume.container)?;
             Some(UnmountedVolume {
                 framework_id: executor.framework.to_string(),
+                task_ids: tasks_with(executor, &volume),
                 id: volume.id,
                 warning: volume.warning,
             })
@@ -239,4 +241,27 @@ fn is_quick(phase: LaunchPhase) -> bool {
             | Sent
             | Container(Stage::UserLookup | Stage::Preparing | Stage::Hooks)
     )
+}
+
+/// All tasks of the executor, unless the volume is that of only some.
+fn tasks_with(executor: &Executor, volume: &containerizer::UnmountedVolume) -> Vec<String> {
+    let has_volume = |task: &Task| match &volume.nested {
+        Some(nested) => task.statuses.iter().any(|status| {
+            let container = status.container_status.as_ref();
+            let id = container.and_then(|container| container.container_id.as_ref());
+            id.is_some_and(|id| id.value == *nested)
+        }),
+        None => task.resources.iter().any(|resource| {
+            let disk = resource.disk.as_ref();
+            let persistence = disk.and_then(|disk| disk.persistence.as_ref());
+            persistence.is_some_and(|persistence| persistence.id == volume.id)
+        }),
+    };
+
+    let tasks = &executor.launched_tasks;
+    let is_common = !tasks.values().any(|task| has_volume(task));
+    let own = tasks
+        .iter()
+        .filter(|(_, task)| is_common || has_volume(task));
+    own.map(|(id, _)| id.to_string()).collect()
 }

@@ -10,6 +10,7 @@ pub mod gpu;
 pub(crate) mod helper;
 pub mod launcher;
 pub(crate) mod machine;
+pub(crate) mod mount_namespace;
 pub(crate) mod open_files;
 pub mod process;
 pub mod program;

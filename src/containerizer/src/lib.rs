@@ -22,7 +22,7 @@
 //! | [`docker`] | The steps of a Docker container |
 //! | `fetcher` | The fetch step, and the cache of downloads |
 //! | [`provisioner`] | Root file systems from images |
-//! | `placement` | Where a container gets each persistent volume |
+//! | `placement` | Where a container gets each lasting volume, and who may use it |
 //! | `recovery` | Finds containers after a restart |
 //! | [`isolator`], `isolators` | The contract and the isolate step; the table of isolators, and one file for each |
 //! | [`hooks`], `secrets` | Hooks and secret resolvers |
@@ -92,3 +92,4 @@ pub use launch::secrets::value as secret_value;
 pub use recovery::{Kind, Recoverable};
 pub use secrets::{FileResolver, SecretResolver, VaultResolver};
 pub use steps::guard_notes::notes as guard_notes;
+pub use steps::volume_admission::TaskRequest;

@@ -10,22 +10,33 @@
 //! | `site` | Which paths a container can have a volume at |
 //! | `executor` | The volumes of a top-level container |
 //! | `nested` | The volumes that a nested container gets from its parent |
+//! | `reach` | Which of those a PARENT volume leads to |
+//! | `lasting` | The volumes of a `ContainerInfo` that should keep data |
 //! | `obstacle` | Why a volume is not mounted, and the remedy |
-//! | `contents` | Whether a volume has data, so that its task must not run without it |
+//! | `access` | Which users may enter and write a volume |
+//! | `read_only` | The protection of a linked volume in mode RO |
+//! | `contents` | Whether a volume is empty |
 
+pub(crate) mod access;
 pub(crate) mod contents;
 pub(crate) mod executor;
+pub(crate) mod lasting;
 pub(crate) mod nested;
 mod obstacle;
+pub(crate) mod reach;
+pub(crate) mod read_only;
 pub(crate) mod site;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use proto::mesos::slave::ContainerConfig;
 use proto::mesos::volume::Mode;
-use proto::mesos::{Resource, Volume};
+use proto::mesos::{Resource, Volume, executor_info};
 use resources::unmounted::is_mountable;
 
+pub(crate) use self::lasting::Skipped;
 pub(crate) use self::obstacle::Obstacle;
+use crate::error::Error;
 use crate::isolators::filesystem_posix::{has_same_directory, persistence_id};
 
 /// What became of one persistent volume.
@@ -59,7 +70,12 @@ impl Placement {
         }
     }
 
-    fn is_of(&self, volume: &Resource) -> bool {
+    /// Whether a running container lacks the volume.
+    fn is_missing(&self) -> bool {
+        self.place.is_err() && !self.is_pending
+    }
+
+    pub fn is_of(&self, volume: &Resource) -> bool {
         persistence_id(&self.resource) == persistence_id(volume)
             && has_same_directory(&self.resource, volume)
     }
@@ -95,22 +111,43 @@ impl Placement {
     /// `None` if the volume is mounted.
     pub fn warning(&self) -> Option<String> {
         let obstacle = self.place.as_ref().err()?;
-        Some(format!(
-            "Persistent volume '{}' is not mounted at '{}', so data written there is not kept: \
-             {obstacle}",
-            persistence_id(&self.resource).escape_debug(),
-            asked_path(&self.resource).escape_debug()
-        ))
+        Some(obstacle.warning(&self.name(), asked_path(&self.resource)))
+    }
+
+    pub fn refusal(&self, obstacle: &Obstacle) -> Error {
+        obstacle.refusal(&self.name(), asked_path(&self.resource))
+    }
+
+    fn name(&self) -> String {
+        let id = persistence_id(&self.resource).escape_debug();
+        format!("Persistent volume '{id}'")
     }
 }
 
-/// The placements of one container. They are unknown from a restart until the first update.
+/// What became of the lasting volumes of one container.
 #[derive(Debug, Default)]
-pub(crate) struct Placements(Mutex<Option<Vec<Placement>>>);
+pub(crate) struct Placements {
+    /// Unknown from a restart until the first update.
+    persistent: Mutex<Option<Vec<Placement>>>,
+    skipped: Mutex<Vec<Skipped>>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 impl Placements {
     fn lock(&self) -> MutexGuard<'_, Option<Vec<Placement>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.persistent)
+    }
+
+    /// The other lasting volumes that the container runs without.
+    pub fn skipped(&self) -> Vec<Skipped> {
+        lock(&self.skipped).clone()
+    }
+
+    pub fn add_skipped(&self, further: Vec<Skipped>) {
+        lock(&self.skipped).extend(further);
     }
 
     pub fn get(&self) -> Option<Vec<Placement>> {
@@ -138,7 +175,11 @@ impl Placements {
     /// What became of a task's volume. `None` if the container no longer has that task.
     pub fn of_task(&self, volume: &Resource, in_group: bool) -> Option<Placement> {
         let all = self.lock();
-        let found = placement_in(all.as_deref()?, volume)?;
+        let all = all.as_deref()?;
+
+        // A volume that is mounted can have a second entry, with the reason why it keeps no data.
+        let fault = |one: &&Placement| one.answers(volume) && one.place.is_err();
+        let found = all.iter().find(fault).or(placement_in(all, volume))?;
         if found.answers(volume) || in_group {
             return Some(found.clone());
         }
@@ -175,18 +216,18 @@ impl Placements {
 }
 
 /// The placement of one of a task's volumes, preferably that for the task's own path.
-fn placement_in<'a>(placements: &'a [Placement], volume: &Resource) -> Option<&'a Placement> {
+pub(crate) fn placement_in<'a>(
+    placements: &'a [Placement],
+    volume: &Resource,
+) -> Option<&'a Placement> {
     let exact = placements.iter().find(|one| one.answers(volume));
     exact.or_else(|| placements.iter().find(|one| one.is_of(volume)))
 }
 
-/// The note for a read-only volume at `path` that is linked instead of mounted.
-pub(crate) fn writable_note(path: &str) -> String {
-    format!(
-        "The volume at '{}' is writable, although its mode is RO. A read-only volume needs the \
-         isolators 'filesystem/linux' and 'volume/sandbox_path'.",
-        path.escape_debug()
-    )
+/// Whether the container is that of a default executor.
+pub(crate) fn is_group(config: &ContainerConfig) -> bool {
+    let executor = config.executor_info.as_ref();
+    executor.is_some_and(|info| info.r#type() == executor_info::Type::Default)
 }
 
 pub(crate) fn is_read_only(volume: &Resource) -> bool {

@@ -18,7 +18,10 @@ mod provision;
 pub(crate) mod release;
 mod session_user;
 mod update;
-mod volume_admission;
+pub(crate) mod volume_admission;
+mod volume_notes;
+mod volume_recovery;
+mod volume_writers;
 pub(crate) mod volumes;
 mod watch;
 
@@ -216,7 +219,9 @@ impl Steps {
     ) -> Result<(), Error> {
         let is_recovered = container.volumes.get().is_none();
         volumes::update(&self.config, container, &mut new).await?;
-        volumes::recover_nested(&self.config, container, recovered);
+        if is_recovered && container.docker.is_none() {
+            volume_recovery::examine(&self.config, container, recovered);
+        }
 
         match self.in_docker(container) {
             Some(target) => {

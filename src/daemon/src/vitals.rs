@@ -98,11 +98,14 @@ pub struct StuckContainers {
     pub seconds: f64,
 }
 
-/// A persistent volume that a container runs without, or cannot write to.
+/// A lasting volume that a container runs without, or cannot write to.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct UnmountedVolume {
     pub framework_id: String,
-    /// The persistence ID.
+    /// The tasks that asked for it.
+    #[serde(default)]
+    pub task_ids: Vec<String>,
+    /// The persistence ID. Empty for a volume of a `ContainerInfo`.
     pub id: String,
     /// For operators.
     pub warning: String,

@@ -265,23 +265,19 @@ fn kind(container: &RecoverableContainer) -> Kind {
     }
 }
 
-/// The checks run side by side, because each can wait for a disk until its deadline.
 async fn refused_tasks(
     containerizer: &Containerizer,
     container: &ContainerId,
     tasks: Vec<TaskVolumes>,
 ) -> Vec<(TaskId, String)> {
-    let checks = Vec::from_iter(tasks.into_iter().map(|one| {
-        let check = containerizer.admit_task(container.as_str(), one.volumes, one.in_group);
-        (one.task, tokio::spawn(check))
-    }));
+    let split = |TaskVolumes { task, volumes, executor_volumes, in_group, declared, user }| {
+        (task, containerizer::TaskRequest { volumes, executor_volumes, in_group, declared, user })
+    };
+    let (ids, requests): (Vec<_>, Vec<_>) = tasks.into_iter().map(split).unzip();
 
-    let mut refused = Vec::new();
-    for (task, check) in checks {
-        let result = check.await.unwrap_or_else(|error| Err(error.to_string().into()));
-        refused.extend(result.err().map(|error| (task, error.to_string())));
-    }
-    refused
+    let results = containerizer.admit_tasks(container.as_str(), requests).await;
+    let each = ids.into_iter().zip(results);
+    each.filter_map(|(task, result)| Some((task, result.err()?.to_string()))).collect()
 }
 
 fn forward(notice: Notice, answered: &UnboundedSender<Event>) {

@@ -28,7 +28,7 @@ const KILL_PATIENCE: Duration = Duration::from_secs(60);
 /// The launcher of an agent.
 #[derive(Debug)]
 pub enum Launcher {
-    /// Works everywhere, and gives no namespaces.
+    /// Works everywhere, and gives no namespaces, except one for read-only volumes.
     Posix,
     /// Needs root and cgroups.
     Linux(LinuxLauncher),
@@ -65,6 +65,9 @@ impl Launcher {
             Launcher::Posix => {
                 if !info.enter_namespaces.is_empty() {
                     return Err("Subprocess launcher does not support entering namespaces".to_owned());
+                }
+                if crate::placement::read_only::has_only_these_mounts(info) {
+                    return start(command, libc::CLONE_NEWNS, None);
                 }
                 if !info.clone_namespaces.is_empty() {
                     return Err("Subprocess launcher does not support cloning namespaces".to_owned());

@@ -129,7 +129,8 @@ impl FilesystemLinux {
             return Err(Error::refused(format!("Unsupported disk source of persistent volume '{}'", persistence_id(volume))).into());
         };
         let is_source = |path: &Path| Held::trusted(path).and_then(|held| held.is(&Held::trusted(&source)?)).unwrap_or(false);
-        if !(self.volume_groups && volume_groups::manages(volume)) {
+        let has_group = self.volume_groups && volume_groups::manages(volume);
+        if !has_group && !crate::placement::access::stays_with_task(&self.runtime_dir, directory, &source) {
             // Another container may have mounted a shared volume since `table` was read.
             let table = if volume.shared.is_some() { mount_table()? } else { Vec::new() };
             own(directory, volume, &source, || {
@@ -224,7 +225,7 @@ fn may_be_same_file_system(one: &mounts::Mount, other: &mounts::Mount) -> bool {
 }
 
 /// The executor's container in whose sandbox a path is.
-pub(super) fn container_of(path: &Path) -> Option<&str> {
+pub(crate) fn container_of(path: &Path) -> Option<&str> {
     let names: Vec<&str> = path.iter().map(|name| name.to_str().unwrap_or_default()).collect();
     names.windows(8).find_map(|names| match *names {
         ["slaves", _, "frameworks", _, "executors", _, "runs", container] => Some(container),

@@ -116,7 +116,8 @@ fn update(places: &FilesystemPosix, directory: &Path, before: &[Resource], now: 
             continue;
         }
         let _alone = one_at_a_time(volume);
-        if !(places.volume_groups && volume_groups::manages(volume)) {
+        let has_group = places.volume_groups && volume_groups::manages(volume);
+        if !has_group && !placement::access::stays_with_task(&places.runtime_dir, directory, &original) {
             own(directory, volume, &original, || places.is_linked(&original))?;
         }
         add_link(&original, directory, container_path)?;

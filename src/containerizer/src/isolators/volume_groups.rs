@@ -101,6 +101,7 @@ impl VolumeGroups {
         // A volume that was destroyed and created again has lost its group.
         if volume.metadata().map_err(failed)?.gid() != allocation.gid {
             set_group(volume, allocation.gid, |mode| mode | GROUP_MODE).map_err(failed)?;
+            volume.let_group_write().map_err(failed)?;
         }
         Ok(allocation.gid)
     }

@@ -9,7 +9,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use proto::mesos::{Resource, Volume};
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
-use proto::mesos::volume::Mode;
 use proto::mesos::volume::source::{self, SandboxPath, sandbox_path};
 
 use super::filesystem_posix::{volume_path, volumes};
@@ -139,9 +138,6 @@ fn link(isolator: &VolumeSandboxPath, id: &ContainerId, config: &ContainerConfig
     let own = Path::new(&config.directory);
     let of_parent = id.parent.as_deref().and_then(|parent| isolator.resources().get(parent).cloned());
     let source = self::source(&isolator.work_dir, &of_parent.unwrap_or_default(), own, &wanted.path)?;
-    if volume.mode == Mode::Ro as i32 {
-        tracing::warn!("Allowing read-write access to read-only volume '{}' of container {id}", source.display());
-    }
     let target = own.join(&volume.container_path);
     sandbox::hold(own).and_then(|own| own.link(&volume.container_path, &source)).map_err(|error| {
         Error::io(format!("Failed to symlink '{}' -> '{}'", source.display(), target.display()), &error)

@@ -9,17 +9,10 @@ const LOST_AND_FOUND: &str = "lost+found";
 /// A larger tree counts as data, so that a look is short.
 const MAX_DIRECTORIES: usize = 1000;
 
-/// Whether there is anything but directories in `part` of `volume`. Directories alone are no data,
-/// because the agent makes them for PARENT volumes and as mount points.
-pub fn has_files(volume: &Path, part: &Path) -> io::Result<bool> {
-    let top = volume.join(part);
-
-    // A part can be missing from a volume, but a volume without its directory is not empty.
-    if top != volume && volume.is_dir() && !top.try_exists()? {
-        return Ok(false);
-    }
-
-    let mut unread = vec![top];
+/// Whether there is anything but directories in `volume`. Directories alone are no data, because
+/// the agent makes them for PARENT volumes and as mount points.
+pub fn has_files(volume: &Path) -> io::Result<bool> {
+    let mut unread = vec![volume.to_owned()];
     let mut seen = 0;
     while let Some(directory) = unread.pop() {
         for entry in fs::read_dir(&directory)? {

@@ -4,12 +4,12 @@
 //! hidden name in the sandbox, and is mounted from there. So every volume is in the sandbox, where
 //! quotas, cleanups and a restarted agent find it.
 
-use proto::mesos::{Resource, Volume, executor_info};
+use proto::mesos::{Resource, Volume};
 use resources::unmounted::is_mountable;
 
 use super::obstacle::{Obstacle, Problem, settle};
 use super::site::{Occupant, Site, Target, overlap};
-use super::{Placement, asked_path, persistent, volume_of};
+use super::{Placement, access, asked_path, persistent, volume_of};
 use crate::error::{Error, ErrorKind};
 use crate::isolators::filesystem_posix::persistence_id;
 
@@ -90,10 +90,25 @@ fn add(
 
     for (volume, tenant) in wanted {
         if !placements.iter().any(|one| one.answers(volume)) {
-            placements.push(place(site, &placements, volume, tenant)?);
+            let placement = place(site, &placements, volume, tenant)?;
+            let doomed = doomed(site, &placement, tenant == Tenant::Task);
+            if placement.place.is_ok() {
+                access::close_or_open(site, volume);
+            }
+            placements.extend([placement].into_iter().chain(doomed));
         }
     }
     Ok(placements)
+}
+
+/// A second entry for a volume that can be mounted, but does not last.
+fn doomed(site: &Site<'_>, placement: &Placement, is_pending: bool) -> Option<Placement> {
+    placement.place.as_ref().ok()?;
+    let obstacle = site.check_lasts(&placement.resource).err()?;
+    Some(Placement {
+        is_pending,
+        ..Placement::new(placement.resource.clone(), Err(obstacle))
+    })
 }
 
 fn place(
@@ -187,8 +202,7 @@ fn is_always_mounted(site: &Site<'_>, path: &str) -> bool {
 }
 
 fn is_group(site: &Site<'_>) -> bool {
-    let executor = site.config.executor_info.as_ref();
-    executor.is_some_and(|info| info.r#type() == executor_info::Type::Default)
+    super::is_group(site.config)
 }
 
 fn stage(site: &Site<'_>, others: &[Placement], volume: &Resource) -> Result<String, Problem> {
@@ -290,10 +304,21 @@ pub fn after_restart(site: &Site<'_>, resources: &[Resource]) -> Result<Vec<Plac
                 || ((is_mounted(site, *occupant) || is_restored)
                     && check_others(&placements, volume, path).is_ok())
         });
-        let place = usable.map(|(_, path)| path).ok_or(Obstacle::StartedWithout);
-        placements.push(Placement::new(volume.clone(), place));
+        let place = usable.map(|(_, path)| path);
+        let place = place.ok_or_else(|| why_missing(site, volume));
+        let placement = Placement::new(volume.clone(), place);
+        let doomed = doomed(site, &placement, false);
+        placements.extend([placement].into_iter().chain(doomed));
     }
     Ok(placements)
+}
+
+/// The path alone can show that the next launch fails. A group's task has an image of its own.
+fn why_missing(site: &Site<'_>, volume: &Resource) -> Obstacle {
+    let obstacle = site.target(asked_path(volume)).err();
+    obstacle
+        .filter(|_| !is_group(site))
+        .unwrap_or(Obstacle::StartedWithout)
 }
 
 /// An absolute path can also name a directory in the sandbox.

@@ -9,18 +9,20 @@ use std::path::{Path, PathBuf};
 
 use guards::Held;
 use proto::mesos::volume::Mode;
-use proto::mesos::volume::source::{self, sandbox_path};
 use proto::mesos::{Resource, Volume};
 use resources::unmounted::is_mountable;
 
-use super::executor::staged_path;
 use super::obstacle::{Obstacle, Problem, settle};
+use super::reach::{self, Reach, parent_path};
+use super::read_only::{self, Link};
 use super::site::{Site, Target};
-use super::{Placement, asked_path, contents, persistent, placement_in, writable_note};
+use super::{Placement, access, asked_path, is_read_only, persistent, placement_in};
 use crate::error::Error;
 use crate::files::sandbox;
 use crate::isolators::filesystem_posix::volume_path;
 use crate::isolators::volume_sandbox_path;
+
+const NEEDS_MOUNTS: Obstacle = Obstacle::NeedsIsolator("filesystem/linux");
 
 /// What a nested container's launch continues with.
 #[derive(Debug, Default)]
@@ -34,14 +36,6 @@ pub struct Outcome {
     pub notes: Vec<String>,
 }
 
-/// `None` unless it is a PARENT volume.
-fn parent_path(volume: &Volume) -> Option<&str> {
-    let source = volume.source.as_ref()?;
-    let path = source.sandbox_path.as_ref()?;
-    (source.r#type() == source::Type::SandboxPath && path.r#type() == sandbox_path::Type::Parent)
-        .then_some(&path.path)
-}
-
 /// Takes the executor's request for `resource` out of `volumes`.
 fn take_request(volumes: &mut Vec<Volume>, resource: &Resource) -> Option<Volume> {
     let path = asked_path(resource);
@@ -50,46 +44,23 @@ fn take_request(volumes: &mut Vec<Volume>, resource: &Resource) -> Option<Volume
     volumes.extract_if(.., is_request).last()
 }
 
-/// The path of a PARENT volume in the form of a placement's.
-fn source_path(volume: &Volume) -> Option<&Path> {
-    let path = Path::new(parent_path(volume)?);
-    Some(path.strip_prefix(".").unwrap_or(path))
-}
-
-fn asked_at(held: &Placement, path: String) -> Option<Resource> {
-    let mut resource = held.resource.clone();
-    resource.disk.as_mut()?.volume.as_mut()?.container_path = path;
-    Some(resource)
-}
-
-/// The parent's persistent volume that a PARENT volume leads into, named with the latter's path.
-fn reached_by(parent: &[Placement], volume: &Volume) -> Option<Resource> {
-    let path = source_path(volume)?;
-    let contains = |one: &&Placement| one.place.as_ref().is_ok_and(|at| path.starts_with(at));
-    asked_at(parent.iter().find(contains)?, volume.container_path.clone())
-}
-
 /// The persistent volumes that a container lacks if `volume`, one of its `volumes`, is not linked.
-/// A PARENT volume such as `.` leads into none, but can have some below it.
 fn lost_with(parent: &[Placement], volumes: &[Volume], volume: &Volume) -> Vec<Resource> {
-    if let Some(resource) = reached_by(parent, volume) {
-        return vec![resource];
+    if let Some(reach) = reach::into(parent, volume) {
+        return vec![reach.resource()];
     }
 
-    let reached = Vec::from_iter(volumes.iter().filter_map(|one| reached_by(parent, one)));
-    let others = parent.iter();
-    let others = others.filter(|held| !reached.iter().any(|one| held.is_of(one)));
-
-    let below = others.filter_map(|held| {
-        // No task expects a volume under its hidden name.
-        let place = held.place.as_ref().ok();
-        let place = place.filter(|place| **place != staged_path(&held.resource))?;
-
-        let rest = Path::new(place).strip_prefix(source_path(volume)?).ok()?;
-        let path = Path::new(&volume.container_path).join(rest);
-        asked_at(held, path.to_string_lossy().into_owned())
-    });
-    below.collect()
+    let direct = Vec::from_iter(volumes.iter().filter_map(|one| reach::into(parent, one)));
+    let has_no_other_way = |below: &Reach<'_>| {
+        !direct
+            .iter()
+            .any(|one| one.held.is_of(&below.held.resource))
+    };
+    let below = reach::all(parent, volume).into_iter();
+    below
+        .filter(has_no_other_way)
+        .map(|one| one.resource())
+        .collect()
 }
 
 /// Redirects the requests for the container's own persistent volumes, and drops those that cannot
@@ -121,6 +92,13 @@ pub fn redirect(
         }
     }
 
+    // An executor from before a switch can lack a volume that its new task asks for.
+    for volume in &outcome.volumes {
+        let missing = reach::into_missing(parent, volume);
+        let missing = missing.map(|one| Placement::new(one.resource(), one.held.place.clone()));
+        outcome.placements.extend(missing);
+    }
+
     // Of two volumes that overlap, the one that the parent has at that path has the data.
     requests.sort_by_key(|(resource, held, _)| held.place.as_deref() != Ok(asked_path(resource)));
 
@@ -130,7 +108,8 @@ pub fn redirect(
         match &redirected {
             // With an isolator for PARENT volumes, Apache Mesos refuses every absolute path.
             Err(obstacle) if is_isolated && asked_path(resource).starts_with('/') => {
-                return Err(obstacle.refusal(resource, ""));
+                let placement = Placement::new(resource.clone(), Err(obstacle.clone()));
+                return Err(placement.refusal(obstacle));
             }
             Ok(one) if one.container_path.starts_with('/') => {
                 outcome.in_image.push(resource.clone());
@@ -144,18 +123,33 @@ pub fn redirect(
         granted.extend(redirected);
     }
     outcome.volumes.extend(granted);
-
-    if is_isolated && !site.mounts {
-        let linked = outcome.volumes.iter();
-        outcome.notes.extend(linked.filter_map(note_if_read_only));
-    }
     Ok(outcome)
 }
 
-/// For a volume that is linked, because a link cannot be read-only.
-fn note_if_read_only(volume: &Volume) -> Option<String> {
-    let is_writable = volume.mode() == Mode::Ro && parent_path(volume).is_some();
-    is_writable.then(|| writable_note(&volume.container_path))
+/// For a container whose PARENT volumes are links. Lets its user read the persistent volumes behind
+/// them, and returns those links.
+pub fn open_links(site: &Site<'_>, parent: &[Placement], outcome: &mut Outcome) -> Vec<Link> {
+    let mut links = Vec::new();
+    for volume in outcome.volumes.iter() {
+        let reached = reach::all(parent, volume);
+        let is_asked_read_only = volume.mode() == Mode::Ro;
+
+        // A directory of the parent's sandbox can contain the container's own sandbox.
+        let is_scratch = parent_path(volume).is_some() && reach::into(parent, volume).is_none();
+        if is_scratch && is_asked_read_only {
+            let note = read_only::writable_note(&volume.container_path);
+            outcome.notes.push(note);
+        }
+
+        for one in reached {
+            access::let_read(site, &one.held.resource);
+            links.push(Link {
+                is_read_only: is_asked_read_only || is_read_only(&one.held.resource),
+                volume: one.resource(),
+            });
+        }
+    }
+    links
 }
 
 fn grant(
@@ -186,7 +180,7 @@ fn grant(
 }
 
 /// Links the PARENT volumes, and notes the volumes that stay ignored, as they do on Apache Mesos.
-/// `is_handled` tells those that an isolator provides.
+/// `is_handled` tells those that an isolator provides, or that [`super::lasting`] reports.
 pub fn link(
     site: &Site<'_>,
     parent: &[Placement],
@@ -196,10 +190,7 @@ pub fn link(
     for volume in outcome.volumes.iter().filter(|one| !is_handled(one)) {
         let lost = lost_with(parent, &outcome.volumes, volume);
         let obstacle = match settle(link_one(site, parent, volume, &lost))? {
-            Ok(Access::AsAsked) => {
-                outcome.notes.extend(note_if_read_only(volume));
-                continue;
-            }
+            Ok(Access::AsAsked) => continue,
             Ok(Access::NoWrites) => {
                 let unwritable = unwritable(site, lost).into_iter();
                 outcome.placements.extend(unwritable);
@@ -235,10 +226,10 @@ fn link_one(
     volume: &Volume,
     reached: &[Resource],
 ) -> Result<Access, Problem> {
-    let wanted = parent_path(volume).ok_or(Obstacle::NeedsMounts)?;
+    let wanted = parent_path(volume).ok_or(NEEDS_MOUNTS)?;
     let path = match site.target(&volume.container_path) {
         Ok(Target::Sandbox(path)) => path,
-        Ok(Target::Image(_)) | Err(Obstacle::NoImage) => return Err(Obstacle::NeedsMounts.into()),
+        Ok(Target::Image(_)) | Err(Obstacle::NoImage) => return Err(NEEDS_MOUNTS.into()),
         Err(obstacle) => return Err(obstacle.into()),
     };
 
@@ -254,24 +245,19 @@ fn link_one(
         if let Some(own) = own_directory(site, parent, wanted) {
             let user = sandbox::hold(site.sandbox())?.metadata()?;
             Held::trusted(own)?.share_with(user.uid())?;
-        } else if reached.iter().any(|one| may_have_files(site, one)) {
+        } else if reached.is_empty() {
+            // Without the link, the task writes to its sandbox, which lasts as long as its parent's.
+            return Err(Obstacle::OtherUser.into());
+        } else {
             // A sidecar that only reads often has the default mode, RW. Its refusal would end
             // the whole pod.
             access = Access::NoWrites;
-        } else {
-            // Without the link, the task writes to its sandbox, as it does on Apache Mesos.
-            return Err(Obstacle::OtherUser.into());
         }
     }
 
     site.clear_sandbox(&path)?;
     sandbox::hold(site.sandbox())?.link(&path, &source)?;
     Ok(access)
-}
-
-fn may_have_files(site: &Site<'_>, volume: &Resource) -> bool {
-    volume_path(site.work_dir, volume)
-        .is_some_and(|directory| contents::has_files(&directory, Path::new("")).unwrap_or(true))
 }
 
 /// Those of the linked volumes `reached` that the container's user may not write to. `reached` has
@@ -295,14 +281,7 @@ fn own_directory(site: &Site<'_>, parent: &[Placement], path: &str) -> Option<Pa
 /// Whether the container's user, who owns its sandbox, may create files in `directory`.
 fn may_write(site: &Site<'_>, directory: &Path) -> std::io::Result<bool> {
     let user = sandbox::hold(site.sandbox())?.metadata()?;
-    if user.uid() == 0 {
-        return Ok(true);
-    }
-
-    let directory = directory.metadata()?;
-    let is_in_group = directory.gid() == user.gid();
-    let needed = if is_in_group { 0o020 } else { 0o002 };
-    Ok(directory.uid() == user.uid() || directory.mode() & needed != 0)
+    Held::trusted(directory)?.may_write(user.uid(), user.gid())
 }
 
 /// Finds the persistent volumes that a container from before a restart runs without, or cannot
@@ -311,10 +290,10 @@ pub fn after_restart(site: &Site<'_>, parent: &[Placement]) -> Vec<Placement> {
     let volumes = site.container_volumes();
 
     // Its checkpoint has no request that was dropped. The parent reports the volumes that it lacks.
-    let reached = Vec::from_iter(volumes.iter().filter_map(|one| reached_by(parent, one)));
+    let reached = Vec::from_iter(volumes.iter().filter_map(|one| reach::into(parent, one)));
     let dropped = persistent(&site.config.resources).filter(|resource| {
-        placement_in(parent, resource)
-            .is_some_and(|held| held.place.is_ok() && !reached.iter().any(|one| held.is_of(one)))
+        let is_reached = reached.iter().any(|one| one.held.is_of(resource));
+        placement_in(parent, resource).is_some_and(|held| held.place.is_ok() && !is_reached)
     });
 
     let has_link = |volume: &&Volume| {
@@ -328,7 +307,10 @@ pub fn after_restart(site: &Site<'_>, parent: &[Placement]) -> Vec<Placement> {
     let missing = dropped
         .cloned()
         .chain(unlinked.into_iter().flat_map(through));
-    let missing = missing.map(|resource| Placement::new(resource, Err(Obstacle::StartedWithout)));
+    let missing = missing.map(|resource| {
+        let obstacle = site.target(asked_path(&resource)).err();
+        Placement::new(resource, Err(obstacle.unwrap_or(Obstacle::StartedWithout)))
+    });
     let for_writing = linked.into_iter().filter(|one| one.mode() == Mode::Rw);
     let unwritable = unwritable(site, for_writing.flat_map(through).collect());
     missing.chain(unwritable).collect()

@@ -1,13 +1,11 @@
-//! Why a persistent volume is not mounted, and what its task's owner can do about that.
+//! Why a lasting volume is not mounted, and what its task's owner can do about that.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use proto::mesos::Resource;
+use guards::Guard;
 
-use super::asked_path;
 use crate::error::{Error, ErrorKind};
-use crate::isolators::filesystem_posix::persistence_id;
 
 /// Completes the warning about the volume, or the refusal of its task.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -26,18 +24,17 @@ pub(crate) enum Obstacle {
     AbsoluteForTask,
     #[error("a custom executor in Docker gets only the volumes in its ExecutorInfo")]
     TaskInDocker,
-    /// Only for an empty volume.
+    /// Only for a directory of the parent's sandbox.
     #[error("the task's user may not write to the volume")]
     OtherUser,
-    #[error(
-        "the task was started without it. Its stderr has the reason, unless Apache Mesos or a \
-         release before 0.8.0 started it"
-    )]
+    #[error("the task or its executor was started without it")]
     StartedWithout,
     #[error("another task arrived with this shared volume at another path")]
     SharedPath,
-    #[error("it needs the isolator 'filesystem/linux'")]
-    NeedsMounts,
+    #[error("it needs the isolator '{0}'")]
+    NeedsIsolator(&'static str),
+    #[error("its source is the mount point of another volume, which is not mounted there")]
+    Indirect,
     /// With the path in the persistent volume that Docker covers.
     #[error("the image declares a VOLUME there, which Docker mounts over the persistent one")]
     ImageVolume(PathBuf),
@@ -63,20 +60,12 @@ pub(crate) enum Obstacle {
 }
 
 impl Obstacle {
-    /// Whether the task fails even if its volume is empty.
+    /// Whether the task also fails on Apache Mesos, and therefore without the guard.
     pub fn always_refuses(&self) -> bool {
         matches!(
             self,
-            Self::Occupied | Self::NoDirectory(_) | Self::InAgentsContainer(_) | Self::Failed(_)
+            Self::Occupied | Self::NoDirectory(_) | Self::Failed(_)
         )
-    }
-
-    /// The directory in the volume that the task would not see. Empty for the whole volume.
-    pub fn hidden_part(&self) -> &Path {
-        match self {
-            Self::ImageVolume(part) => part,
-            _ => Path::new(""),
-        }
     }
 
     fn remedy(&self) -> &'static str {
@@ -98,7 +87,8 @@ impl Obstacle {
             }
             Self::StartedWithout => "Launch the task on a new executor",
             Self::SharedPath => "Give these tasks the same container_path, or launch them singly",
-            Self::NeedsMounts => "Use a relative container_path, or add that isolator",
+            Self::NeedsIsolator(_) => "Add that isolator to the agent's --isolation",
+            Self::Indirect => "Give the task that other volume itself, at this container_path",
             Self::ImageVolume(_) => {
                 "Mount a persistent volume at exactly that path. If the path is in the sandbox, \
                  use another container_path"
@@ -108,19 +98,39 @@ impl Obstacle {
                 "Mount the volume's disk or restore the directory, and launch the task again"
             }
             Self::InAgentsContainer(_) => {
-                "Mount the disk's root into the agent's container with -v DIR:DIR, and create the \
-                 volume again"
+                "Copy the disk's files out of that container, and mount the disk's root into it \
+                 with -v DIR:DIR"
             }
             Self::Failed(_) => "Remove the cause on the agent, and launch the task again",
         }
     }
 
-    /// The error of a launch. `contents` is empty, or says what the volume has.
-    pub fn refusal(&self, volume: &Resource, contents: &str) -> Error {
+    /// For a container that runs without the volume with this `name`.
+    pub fn warning(&self, name: &str, path: &str) -> String {
+        let path = path.escape_debug();
+        match self {
+            Self::InAgentsContainer(_) => format!("{name} at '{path}' does not last: {self}"),
+            _ => format!(
+                "{name} is not mounted at '{path}', so data written there is not kept: {self}"
+            ),
+        }
+    }
+
+    /// Follows the warning in `mesos doctor`.
+    pub fn outlook(&self) -> String {
+        let outcome = match self {
+            Self::StartedWithout | Self::ImageVolume(_) => "starts without that data, or fails",
+            _ if Guard::LastingVolumes.is_on() => "fails",
+            _ => "also lacks the volume, because the guard 'lasting_volumes' is off",
+        };
+        format!("The next launch {outcome}. {}", self.remedy())
+    }
+
+    /// The error of a launch.
+    pub fn refusal(&self, name: &str, path: &str) -> Error {
         Error::refused(format!(
-            "Persistent volume '{}' {contents}cannot be mounted at '{}': {self}. {}",
-            persistence_id(volume).escape_debug(),
-            asked_path(volume).escape_debug(),
+            "{name} cannot be mounted at '{}': {self}. {}",
+            path.escape_debug(),
             self.remedy()
         ))
     }

@@ -10,7 +10,6 @@ use linux::mounts::{self, Mount};
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{Resource, Volume};
 
-use super::contents;
 use super::obstacle::{Obstacle, Problem};
 use crate::files::{sandbox, umask};
 use crate::host::container_layer;
@@ -148,20 +147,22 @@ impl Site<'_> {
 
         match directory.try_exists() {
             Ok(false) => Err(Obstacle::NoDirectory(directory)),
-            Ok(true) if self.would_vanish(&directory) => {
-                Err(Obstacle::InAgentsContainer(directory))
-            }
             Ok(true) | Err(_) => Ok(()),
         }
     }
 
-    /// Keeps new data out of the agent's container. A task still gets the data that is there.
-    fn would_vanish(&self, directory: &Path) -> bool {
-        let ends_before = |table| container_layer::ends_before(table, directory, self.work_dir);
+    /// Fails if the volume's directory would be deleted with the agent's container.
+    pub(super) fn check_lasts(&self, volume: &Resource) -> Result<(), Obstacle> {
+        let directory = volume_path(self.work_dir, volume);
+        let Some(directory) = directory.filter(|path| !path.starts_with(self.work_dir)) else {
+            return Ok(());
+        };
 
-        !directory.starts_with(self.work_dir)
-            && self.mount_table().is_ok_and(ends_before)
-            && contents::has_files(directory, Path::new("")).is_ok_and(|has_files| !has_files)
+        let ends_before = |table| container_layer::ends_before(table, &directory, self.work_dir);
+        if self.mount_table().is_ok_and(ends_before) {
+            return Err(Obstacle::InAgentsContainer(directory));
+        }
+        Ok(())
     }
 
     /// Makes the mount point for an absolute path in the image, whatever files that has there.
@@ -242,7 +243,7 @@ pub(super) enum Occupant {
     Nothing,
 }
 
-fn is_same(one: &Path, other: &Path) -> bool {
+pub(super) fn is_same(one: &Path, other: &Path) -> bool {
     matches!((one.canonicalize(), other.canonicalize()), (Ok(one), Ok(other)) if one == other)
 }
 

@@ -238,14 +238,13 @@ fn an_admission_survives_an_update_in_progress_and_a_refusal_leaves_nothing() {
 fn only_files_outside_lost_and_found_are_data() {
     let scene = Scene::new("contents", &[]);
     let volume = scene.root.join("volume");
-    let has_files = |part: &str| contents::has_files(&volume, Path::new(part)).ok();
-    assert_eq!([has_files(""), has_files("db")], [None, None]);
+    let has_files = || contents::has_files(&volume).ok();
+    assert_eq!(has_files(), None);
 
     scene.add_file("volume/lost+found/#12");
     fs::create_dir_all(volume.join("db/empty")).unwrap();
-    assert_eq!(["", "db", "other"].map(has_files), [Some(false); 3]);
+    assert_eq!(has_files(), Some(false));
 
     scene.add_file("volume/db/lost+found/.keep");
-    let found = ["", "db", "db/empty"].map(has_files);
-    assert_eq!(found, [true, true, false].map(Some));
+    assert_eq!(has_files(), Some(true));
 }

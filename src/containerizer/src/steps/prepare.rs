@@ -20,7 +20,7 @@ pub async fn run(
     launch: &mut Launch,
     parent: Option<Arc<Container>>,
 ) -> Result<(), String> {
-    let placed = volumes::prepare(agent, launch, parent).await?;
+    let prepared = volumes::prepare(agent, launch, parent).await?;
 
     let (id, config) = (&launch.container.id, Arc::clone(&launch.request.config));
     let directory = runtime_dir::of(&agent.runtime_dir, id);
@@ -36,9 +36,9 @@ pub async fn run(
     };
     blocking::run(Dependency::Local, write).await??;
     launch.isolated = isolators
-        .prepare(id, &placed, launch.with_secrets())
+        .prepare(id, &prepared.config, launch.with_secrets())
         .await?;
-    Ok(())
+    Ok(volumes::complete(launch, prepared).await?)
 }
 
 fn record(

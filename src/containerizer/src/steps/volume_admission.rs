@@ -1,85 +1,116 @@
-//! Decides whether a task may start with the volumes as [`crate::placement`] has placed them.
+//! The rule for volumes: a task gets each lasting volume that it asks for, or it fails before its
+//! command starts. Only a launch asks, so a running task keeps what it has.
 //!
-//! A volume with files is mounted, or its task fails. An empty one may stay out, with a warning,
-//! because Apache Mesos runs such tasks. Only a launch asks: a running task keeps what it has.
+//! Without the guard `lasting_volumes`, a task runs without such a volume, as on Apache Mesos.
 
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::sync::Arc;
 
-use proto::mesos::Resource;
+use guards::Guard;
+use proto::mesos::slave::ContainerConfig;
+use proto::mesos::{Resource, Volume};
 
-use crate::concurrency::blocking::{self, Dependency};
-use crate::error::{Error, with_retries};
-use crate::isolators::filesystem_posix::{persistence_id, volume_path};
-use crate::placement::{Obstacle, Placement, asked_path, contents};
+use super::{volume_notes, volume_writers};
+use crate::Config;
+use crate::container::Container;
+use crate::error::Error;
+use crate::isolators::shared_mounts;
+use crate::placement::{self, Placement, Skipped, read_only};
 
-/// A volume that takes longer to answer may have files, so its task fails.
-const LOOK_TIMEOUT: Duration = Duration::from_secs(30);
-/// A launch waits no longer for a note.
-pub const NOTE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The call has slots of its own for each file system, so a disk that hangs delays no other call.
-async fn has_files(directory: PathBuf, part: &Path, timeout: Duration) -> Result<bool, Error> {
-    let failed = format!("Failed to read '{}'", directory.display());
-    let (dependency, part) = (Dependency::file_system(&directory), part.to_owned());
-    let look = move || with_retries(|| Ok(contents::has_files(&directory, &part)?));
-
-    let look = tokio::time::timeout(timeout, blocking::run_as("look", dependency, look));
-    let found = match look.await {
-        Ok(found) => found?,
-        Err(_) => Err(Error::timed_out(format!(
-            "no answer within {} s",
-            timeout.as_secs()
-        ))),
-    };
-    found.map_err(|error| Error::wrap(failed, error))
+/// What a task that is about to be sent to a running executor asks for.
+#[derive(Debug, Clone, Default)]
+pub struct TaskRequest {
+    /// Its own persistent volumes.
+    pub volumes: Vec<Resource>,
+    /// Those of its executor.
+    pub executor_volumes: Vec<Resource>,
+    /// A task in a group gets its volumes in a container of its own.
+    pub in_group: bool,
+    /// The volumes in the `ContainerInfo` of a task in a group.
+    pub declared: Vec<Volume>,
+    /// The user of a task in a group, unless the agent switches to none.
+    pub user: Option<String>,
 }
 
-/// Fails unless the volume is mounted, or its task may run without it.
-pub async fn admit(work_dir: &Path, placement: &Placement) -> Result<(), Error> {
-    let Err(obstacle) = &placement.place else {
-        return Ok(());
-    };
+/// Whether a container fails without a lasting volume. `mesos run` promises that on every agent.
+pub fn is_strict(config: &ContainerConfig) -> bool {
+    let task = config.task_info.as_ref();
+    Guard::LastingVolumes.is_on() || task.is_some_and(launch::mesos_run::has_launched)
+}
 
-    // That volume was empty a moment ago. Another task of the group may have written to it since.
-    if *obstacle == Obstacle::OtherUser {
-        return Ok(());
+/// Fails if a task must not start with these volumes.
+pub fn admit<'a>(
+    is_strict: bool,
+    placements: impl IntoIterator<Item = &'a Placement>,
+    skipped: &[Skipped],
+) -> Result<(), Error> {
+    for placement in placements {
+        if let Err(obstacle) = &placement.place
+            && (is_strict || obstacle.always_refuses())
+        {
+            return Err(placement.refusal(obstacle));
+        }
     }
 
+    let refused = skipped.first().filter(|_| is_strict);
+    refused.map_or(Ok(()), |volume| Err(volume.refusal()))
+}
+
+/// Decides on the tasks of one delivery to the executor in `container`, in their order.
+pub async fn admit_tasks(
+    agent: &Arc<Config>,
+    container: &Container,
+    tasks: &[TaskRequest],
+) -> Vec<Result<(), Error>> {
+    let mut notes = Vec::new();
+    let admit = |task| admit_task(agent, container, task).map(|more| notes.extend(more));
+    let results = Vec::from_iter(tasks.iter().map(admit));
+
+    let admitted = tasks.iter().zip(&results);
+    let admitted = admitted.filter_map(|(task, result)| result.is_ok().then_some(task));
+    volume_writers::open_volumes(agent, container, &Vec::from_iter(admitted)).await;
+
+    // The tasks of a custom executor have only its `stderr`.
+    volume_notes::tell_executor(container, notes).await;
+    results
+}
+
+/// Returns the notes for the executor's `stderr`.
+fn admit_task(
+    agent: &Config,
+    container: &Container,
+    task: &TaskRequest,
+) -> Result<Vec<String>, Error> {
+    let placed = |volumes: &[Resource]| {
+        let of_task = |volume| container.volumes.of_task(volume, task.in_group);
+        Vec::from_iter(volumes.iter().filter_map(of_task))
+    };
+    let is_strict = Guard::LastingVolumes.is_on();
+    let own = placed(&task.volumes);
+    admit(is_strict, &own, &[])?;
+
+    // A custom executor's task also asks for the volumes in its `ExecutorInfo`. An executor from
+    // before a switch can lack them. A task in a group asks with its own container.
+    if !task.in_group {
+        let skipped = container.volumes.skipped();
+        admit(is_strict, &placed(&task.executor_volumes), &skipped)?;
+    }
+
+    let mut notes = Vec::new();
+    for placement in own.iter().filter(|one| one.is_pending) {
+        container.volumes.set_admitted(&placement.resource);
+        notes.extend(placement.warning().map(volume_notes::save_first));
+    }
+
+    // No mount can be added to the namespace of a running executor.
+    if !task.in_group && container.docker.is_none() && !shared_mounts::mounts_volumes(agent) {
+        notes.extend(own.iter().filter_map(note_if_read_only));
+    }
+    Ok(notes)
+}
+
+/// For a volume of a custom executor that is linked.
+pub fn note_if_read_only(placement: &Placement) -> Option<String> {
     let volume = &placement.resource;
-    let directory = volume_path(work_dir, volume).filter(|_| !obstacle.always_refuses());
-    let Some(directory) = directory else {
-        return Err(obstacle.refusal(volume, ""));
-    };
-
-    match has_files(directory, obstacle.hidden_part(), LOOK_TIMEOUT).await {
-        Ok(false) => Ok(()),
-        Ok(true) => Err(obstacle.refusal(volume, "has files, but ")),
-        Err(error) => Err(obstacle.refusal(volume, &format!("may have files ({error}), and "))),
-    }
-}
-
-/// Fails unless every volume is mounted. `mesos run` promises that also for an empty volume, in
-/// which a new database would otherwise lose its first rows.
-pub fn require_all(placements: &[Placement]) -> Result<(), Error> {
-    placements.iter().try_for_each(|one| match &one.place {
-        Ok(_) => Ok(()),
-        Err(obstacle) => Err(obstacle.refusal(&one.resource, "")),
-    })
-}
-
-/// For a volume that is mounted in an image. A task that used to find its image's files at that
-/// path fails now, and this note tells its owner why.
-pub async fn note_if_empty(work_dir: &Path, volume: &Resource) -> Option<String> {
-    let directory = volume_path(work_dir, volume)?;
-    let has_files = has_files(directory, Path::new(""), NOTE_TIMEOUT).await;
-
-    (has_files == Ok(false)).then(|| {
-        format!(
-            "Persistent volume '{}' is empty. It is mounted at '{}', and hides any files that the \
-             image has there.",
-            persistence_id(volume).escape_debug(),
-            asked_path(volume).escape_debug()
-        )
-    })
+    let is_writable = placement.place.is_ok() && placement::is_read_only(volume);
+    is_writable.then(|| read_only::writable_note(placement::asked_path(volume)))
 }

@@ -1,24 +1,26 @@
-//! Runs [`crate::placement`] before a container's isolators, and [`volume_admission`] before a task
-//! starts. Tells the container in its `stderr` of each volume that it does not get as it asked.
+//! Runs [`crate::placement`] before a container's isolators, and [`volume_admission`] on the result.
 
 use std::cell::OnceCell;
-use std::io::Write;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use proto::mesos::slave::{ContainerClass, ContainerConfig};
 use proto::mesos::{Resource, Volume};
 
-use super::volume_admission;
+use super::volume_admission::{self, note_if_read_only};
+use super::volume_notes::{self, save_first};
+use crate::Config;
 use crate::concurrency::blocking::{self, Dependency};
 use crate::container::{Container, Launch};
 use crate::error::{Error, with_retries};
-use crate::files::{runtime_dir, sandbox};
+use crate::files::runtime_dir;
 use crate::isolator::{Operation, OwnedUpdate};
 use crate::isolators::{docker_volume, shared_mounts, volume_paths};
+use crate::placement::lasting::{self, Asking};
+use crate::placement::read_only::{self, Link};
 use crate::placement::site::{DockerObstacles, Site};
-use crate::placement::{self, Placement, executor, nested, persistent};
-use crate::{Config, ContainerId};
+use crate::placement::{self, Obstacle, Placement, Skipped, executor, nested, persistent};
 
 /// For a Docker container, `docker` is set.
 pub fn site<'a>(
@@ -41,7 +43,9 @@ pub fn site<'a>(
 #[derive(Default)]
 pub struct Placed {
     pub placements: Vec<Placement>,
-    /// Those that are mounted in its image.
+    /// The other lasting volumes that it does not get.
+    pub skipped: Vec<Skipped>,
+    /// The persistent volumes that are mounted in its image.
     pub in_image: Vec<Resource>,
     /// For its `stderr`, besides the warnings of `placements`.
     pub notes: Vec<String>,
@@ -52,99 +56,69 @@ impl Placed {
         let staged = executor::staged_for_image(site, &placements).into_iter();
         Placed {
             in_image: staged.map(|(one, _)| one.resource.clone()).collect(),
-            notes: Vec::new(),
             placements,
+            ..Placed::default()
         }
     }
 }
 
 /// Fails if the container must not start with these volumes. Those of an executor's tasks are left
-/// to [`admit_task`], because the executor can have other tasks.
+/// to [`volume_admission::admit_tasks`], because the executor can have other tasks.
 pub async fn admit_container(agent: &Config, launch: &Launch, placed: Placed) -> Result<(), Error> {
-    let task = launch.request.config.task_info.as_ref();
-    if task.is_some_and(launch::mesos_run::has_launched) {
-        volume_admission::require_all(&placed.placements)?;
-    }
+    let config = &launch.request.config;
+    let own = || placed.placements.iter().filter(|one| !one.is_pending);
+    volume_admission::admit(volume_admission::is_strict(config), own(), &[])?;
+    admit_skipped(launch, placed.skipped).await?;
 
     let mut notes = placed.notes;
-    for placement in placed.placements.iter().filter(|one| !one.is_pending) {
-        volume_admission::admit(&agent.work_dir, placement).await?;
-        notes.extend(warning(placement));
+    for placement in own() {
+        notes.extend(placement.warning().map(save_first));
         notes.extend(placement.unwritable_warning().map(|text| text + "."));
     }
     for volume in &placed.in_image {
-        notes.extend(volume_admission::note_if_empty(&agent.work_dir, volume).await);
+        notes.extend(volume_notes::note_if_empty(&agent.work_dir, volume).await);
     }
 
     launch.container.volumes.set(placed.placements);
-    if notes.is_empty() {
-        return Ok(());
-    }
-    let config = Arc::clone(&launch.request.config);
-    blocking::run(Dependency::Local, move || note_at_launch(&config, &notes)).await
+    volume_notes::tell_new(config, notes).await
 }
 
-/// The same for a task that is about to be sent to the executor in `container`.
-pub async fn admit_task(
-    agent: &Config,
-    container: &Container,
-    volumes: &[Resource],
-    in_group: bool,
-) -> Result<(), Error> {
-    let placed = volumes.iter();
-    let placed = Vec::from_iter(placed.filter_map(|one| container.volumes.of_task(one, in_group)));
-    for placement in &placed {
-        volume_admission::admit(&agent.work_dir, placement).await?;
-    }
+async fn admit_skipped(launch: &Launch, skipped: Vec<Skipped>) -> Result<(), Error> {
+    let config = &launch.request.config;
+    volume_admission::admit(volume_admission::is_strict(config), [], &skipped)?;
 
-    let mut notes = Vec::new();
-    for placement in placed.iter().filter(|one| one.is_pending) {
-        container.volumes.set_admitted(&placement.resource);
-        notes.extend(warning(placement));
-    }
-
-    // A task in a group gets that note with its own container.
-    if !in_group && container.docker.is_none() && !shared_mounts::mounts_volumes(agent) {
-        notes.extend(placed.iter().filter_map(note_if_read_only));
-    }
-
-    // The tasks of a custom executor have only its `stderr`. They do not wait for a hung sandbox.
-    if let Some(sandbox) = container.sandbox.clone().filter(|_| !notes.is_empty()) {
-        let id = container.id.clone();
-        let write = blocking::run(Dependency::Local, move || note(&id, &sandbox, notes));
-        let _ = tokio::time::timeout(volume_admission::NOTE_TIMEOUT, write).await;
-    }
-    Ok(())
+    let notes = Vec::from_iter(skipped.iter().map(Skipped::warning).map(save_first));
+    launch.container.volumes.add_skipped(skipped);
+    volume_notes::tell_new(config, notes).await
 }
 
-/// For a volume that is linked, because a link cannot be read-only.
-fn note_if_read_only(placement: &Placement) -> Option<String> {
-    let volume = &placement.resource;
-    let is_writable = placement.place.is_ok() && placement::is_read_only(volume);
-    is_writable.then(|| placement::writable_note(placement::asked_path(volume)))
+/// The volumes of a new Mesos container, between [`prepare`] and [`complete`].
+#[derive(Default)]
+pub struct Prepared {
+    /// For the isolators.
+    pub config: Arc<ContainerConfig>,
+    /// The lasting volumes that the usual isolators do not mount.
+    skipped: Vec<Skipped>,
+    /// The directories of linked volumes in mode RO.
+    read_only: BTreeSet<PathBuf>,
 }
 
-/// Returns the configuration for the isolators of a new Mesos container.
+/// Runs before the isolators.
 pub async fn prepare(
     agent: &Arc<Config>,
     launch: &mut Launch,
     parent: Option<Arc<Container>>,
-) -> Result<Arc<ContainerConfig>, Error> {
+) -> Result<Prepared, Error> {
     let config = Arc::clone(&launch.request.config);
-    let has_volumes = match &parent {
-        Some(_) => {
-            let mut infos = config.container_info.iter();
-            infos.any(|info| !info.volumes.is_empty())
-                && config.container_class() != ContainerClass::Debug
-                && (!shared_mounts::mounts_volumes(agent)
-                    || links_by_default(agent)
-                    || persistent(&config.resources).next().is_some())
-        }
-        None => persistent(&config.resources).next().is_some(),
-    };
-    if !has_volumes {
+    let mut infos = config.container_info.iter();
+    let has_volumes = infos.any(|info| !info.volumes.is_empty())
+        || (parent.is_none() && persistent(&config.resources).next().is_some());
+    if !has_volumes || config.container_class() == ContainerClass::Debug {
         launch.container.volumes.set(Vec::new());
-        return Ok(config);
+        return Ok(Prepared {
+            config,
+            ..Prepared::default()
+        });
     }
 
     let dependency = volume_paths::dependency(&agent.work_dir, Operation::Prepare(&config));
@@ -153,15 +127,25 @@ pub async fn prepare(
         Some(parent) => prepare_nested(&settings, &config, &parent),
         None => prepare_executor(&settings, &config, &of_tasks),
     };
-    let (placed, config) = blocking::run_as("prepare", dependency, place).await??;
+    let (placed, prepared) = blocking::run_as("prepare", dependency, place).await??;
     admit_container(agent, launch, placed).await?;
 
     // The checkpoint tells a restarted agent which volumes a nested container has got.
-    let config = Arc::from(config);
     if launch.container.id.parent.is_some() {
-        launch.request.config = Arc::clone(&config);
+        launch.request.config = Arc::clone(&prepared.config);
     }
-    Ok(config)
+    Ok(prepared)
+}
+
+/// Runs after the isolators, because `filesystem/shared` and plug-ins can mount volumes too.
+pub async fn complete(launch: &mut Launch, mut prepared: Prepared) -> Result<(), Error> {
+    let is_mounted = |path: &str| lasting::is_mounted(&launch.isolated, &prepared.config, path);
+    let is_missing = |one: &Skipped| one.obstacle == Obstacle::Indirect || !is_mounted(&one.path);
+    prepared.skipped.retain(is_missing);
+    admit_skipped(launch, prepared.skipped).await?;
+
+    read_only::add_mounts(&mut launch.isolated, &prepared.read_only);
+    Ok(())
 }
 
 /// Whether no isolator provides PARENT volumes.
@@ -169,13 +153,18 @@ fn links_by_default(agent: &Config) -> bool {
     !agent.isolation.has("volume/sandbox_path")
 }
 
-type Prepared = (Placed, Box<ContainerConfig>);
-
 fn prepare_executor(
     agent: &Config,
     config: &ContainerConfig,
     of_tasks: &[Resource],
-) -> Result<Prepared, Error> {
+) -> Result<(Placed, Prepared), Error> {
+    let asking = Asking {
+        config,
+        parent_placements: &[],
+        parent_volumes: &[],
+    };
+    let skipped = asking.skipped(|name| agent.isolation.has(name));
+
     let site = site(agent, config, None);
     let placements = executor::at_launch(&site, of_tasks)?;
 
@@ -189,51 +178,90 @@ fn prepare_executor(
     }
 
     let mut placed = Placed::of_executor(&site, placements);
-    if !site.mounts {
-        let own = placed.placements.iter();
-        let own = own.filter(|one| !of_tasks.contains(&one.resource));
-        placed.notes.extend(own.filter_map(note_if_read_only));
+    let linked = placed
+        .placements
+        .iter()
+        .filter(|one| !site.mounts && one.place.is_ok() && !of_tasks.contains(&one.resource));
+
+    // A custom executor's later tasks may write to the same volume, in the same namespace. A group's
+    // tasks are protected in their own containers.
+    let mut links = Vec::new();
+    if config.task_info.is_some() {
+        links.extend(linked.map(|one| Link {
+            is_read_only: placement::is_read_only(&one.resource),
+            volume: one.resource.clone(),
+        }));
+    } else if !placement::is_group(&config) {
+        placed.notes.extend(linked.filter_map(note_if_read_only));
     }
-    Ok((placed, config))
+    let protection = read_only::protect(&agent.work_dir, &links)?;
+    placed.notes.extend(protection.notes);
+
+    let prepared = Prepared {
+        config: Arc::from(config),
+        skipped,
+        read_only: protection.directories,
+    };
+    Ok((placed, prepared))
 }
 
 fn prepare_nested(
     agent: &Config,
     config: &ContainerConfig,
     parent: &Container,
-) -> Result<Prepared, Error> {
+) -> Result<(Placed, Prepared), Error> {
+    let around = launched_with(agent, parent);
+
     // An executor can launch a task before its first update after a restart.
     let of_parent = match parent.volumes.get() {
         Some(known) => known,
         None => {
-            let parent = launched_with(agent, parent);
-            let resources = [&config.resources[..], &parent.resources].concat();
-            executor::after_restart(&site(agent, &parent, None), &resources)?
+            let resources = [&config.resources[..], &around.resources].concat();
+            executor::after_restart(&site(agent, &around, None), &resources)?
         }
     };
 
     let site = site(agent, config, None);
     let mut outcome = nested::redirect(&site, &of_parent, !links_by_default(agent))?;
-    if links_by_default(agent) {
-        let has_drivers = agent.isolation.has("docker/volume");
-        let is_handled = |one: &Volume| has_drivers && docker_volume::is_docker_volume(one);
-        nested::link(&site, &of_parent, &mut outcome, is_handled)?;
-    }
-
     let mut config = Box::new(config.clone());
     if let Some(info) = &mut config.container_info {
-        info.volumes = outcome.volumes;
+        info.volumes.clone_from(&outcome.volumes);
     }
+
+    let asking = Asking {
+        config: &config,
+        parent_placements: &of_parent,
+        parent_volumes: &around.container_info.unwrap_or_default().volumes,
+    };
+    let skipped = asking.skipped(|name| agent.isolation.has(name));
+
+    let mut links = Vec::new();
+    if !site.mounts {
+        links = nested::open_links(&site, &of_parent, &mut outcome);
+    }
+    if links_by_default(agent) {
+        let is_skipped = |one: &Volume| skipped.iter().any(|it| it.path == one.container_path);
+        let is_handled = |one: &Volume| is_skipped(one) || docker_volume::is_docker_volume(one);
+        nested::link(&site, &of_parent, &mut outcome, is_handled)?;
+    }
+    let protection = read_only::protect(&agent.work_dir, &links)?;
+
     let placed = Placed {
         placements: outcome.placements,
+        skipped: Vec::new(),
         in_image: outcome.in_image,
-        notes: outcome.notes,
+        notes: [outcome.notes, protection.notes].concat(),
     };
-    Ok((placed, config))
+    let prepared = Prepared {
+        config: Arc::from(config),
+        skipped,
+        read_only: protection.directories,
+    };
+    Ok((placed, prepared))
 }
 
 /// As far as that is known. Docker containers have no such checkpoint. Blocks.
-fn launched_with(agent: &Config, container: &Container) -> ContainerConfig {
+pub(super) fn launched_with(agent: &Config, container: &Container) -> ContainerConfig {
     let stored = runtime_dir::launched_with(&agent.runtime_dir, &container.id);
     let mut config = stored.unwrap_or_default();
 
@@ -303,58 +331,8 @@ fn add(
     }
 
     let placements = executor::after_restart(&site, resources)?;
-    let warnings = placements.iter().filter_map(warning);
-    note(&container.id, config.directory.as_ref(), warnings);
+    let warnings = placements.iter().filter_map(Placement::warning);
+    let directory = config.directory.as_ref();
+    volume_notes::tell(&container.id, directory, warnings.map(save_first));
     Ok(placements)
-}
-
-/// Finds the volumes that the `children` of a container from before a restart run without.
-pub fn recover_nested(agent: &Arc<Config>, parent: &Container, children: Vec<Arc<Container>>) {
-    let of_parent = parent.volumes.get().unwrap_or_default();
-    if of_parent.is_empty() || children.is_empty() {
-        return;
-    }
-
-    let agent = Arc::clone(agent);
-    let examine = move || {
-        for child in children.iter().filter(|one| one.volumes.get().is_none()) {
-            let config = launched_with(&agent, child);
-            let missing = nested::after_restart(&site(&agent, &config, None), &of_parent);
-            let warnings = missing.iter().filter_map(warning);
-            note(&child.id, config.directory.as_ref(), warnings);
-            child.volumes.set(missing);
-        }
-    };
-
-    // This only warns, so neither its delay nor its failure may reach the tasks.
-    let dependency = Dependency::file_systems(parent.sandbox.iter().map(PathBuf::from));
-    let job = crate::concurrency::queues::Job::current();
-    tokio::spawn(job.run(blocking::run_as("recover", dependency, examine)));
-}
-
-fn warning(placement: &Placement) -> Option<String> {
-    let warning = placement.warning()?;
-    Some(format!("{warning}. Save that data before the task ends."))
-}
-
-/// The task starts even if its disk is full. Blocks.
-fn note_at_launch(config: &ContainerConfig, notes: &[String]) {
-    for note in notes {
-        tracing::warn!("In the sandbox '{}': {note}", config.directory);
-        let output = sandbox::open(Path::new(&config.directory), config.user.as_deref());
-        if let Ok(mut output) = output {
-            let _ = writeln!(output.stderr, "Mesos: {note}");
-        }
-    }
-}
-
-/// A failure must not end the container's tasks. Blocks.
-fn note(id: &ContainerId, directory: &Path, warnings: impl IntoIterator<Item = String>) {
-    for warning in warnings {
-        tracing::warn!("Container {id}: {warning}");
-        let stderr = sandbox::hold(directory).and_then(|one| one.append("stderr", 0o644));
-        if let Ok(mut stderr) = stderr {
-            let _ = writeln!(stderr, "Mesos: {warning}");
-        }
-    }
 }

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use daemon::vitals::UnmountedVolume;
 use libprocess::Address;
 use master_core::State;
-use master_core::state::Agent;
+use master_core::state::{Agent, Framework};
 use resources::Resource;
 use resources::unmounted::Unmounted;
 
 use super::agent_address;
-use super::evidence::Object;
+use super::evidence::{Evidence, Object};
 use super::report::Report;
 use super::report::Severity::Warning;
 use super::scene::{Scene, counted, named};
@@ -63,25 +63,23 @@ fn unmounted_volumes(report: &mut Report, scene: &Scene<'_>) {
     let mut evidence = Vec::new();
     let mut unknown = Vec::new();
     for agent in scene.state.agents.values() {
-        let (known, host) = (knowledge(scene, agent), agent.info.hostname());
-        let mut unchecked = 0;
+        let host = agent.info.hostname();
+        let doubtful = visible_resources(scene, agent).filter(|(_, one)| is_doubtful(one));
 
-        for (id, used) in agent.used_resources.iter() {
-            let Some(framework) = scene.visible.frameworks.get(id) else {
-                continue;
-            };
-            for resource in used.iter() {
-                let warnings = warnings(known, id.as_str(), resource);
-                let is_unchecked = matches!(known, Knowledge::Nothing) && is_doubtful(resource);
-                if (is_unchecked || !warnings.is_empty())
-                    && scene.reader.viewer.sees_resource(resource)
-                {
-                    unchecked += usize::from(is_unchecked);
-                    evidence.extend(warnings.iter().map(|warning| {
-                        let line = format!("{} on {host}: {warning}", named(framework));
-                        Object::framework(framework).with(line)
-                    }));
-                }
+        let mut unchecked = 0;
+        match knowledge(scene, agent) {
+            Knowledge::Reported(volumes) => evidence.extend(reported(scene, agent, volumes)),
+            Knowledge::Nothing => unchecked = doubtful.count(),
+            Knowledge::MountsOnlyPlainNames => {
+                evidence.extend(doubtful.filter_map(|(framework, resource)| {
+                    let line = format!(
+                        "{} on {host}: {}: its agent did not report it, and Apache Mesos and \
+                         releases before 0.8.0 mount only a plain name",
+                        named(framework),
+                        resource.disk().and_then(Unmounted::of)?
+                    );
+                    Some(Object::framework(framework).with(line))
+                }));
             }
         }
 
@@ -97,7 +95,7 @@ fn unmounted_volumes(report: &mut Report, scene: &Scene<'_>) {
     report.add(
         "volumes_unmounted",
         Warning,
-        "Tasks run without their persistent volumes, so their data is not kept.",
+        "Tasks run without their volumes, so their data is not kept.",
         evidence,
         "Save the data from the sandbox or the container before the task ends. Then remove the \
          cause, relaunch the task, and restore the data.",
@@ -107,23 +105,8 @@ fn unmounted_volumes(report: &mut Report, scene: &Scene<'_>) {
 fn unwritable_volumes(report: &mut Report, scene: &Scene<'_>) {
     let mut evidence = Vec::new();
     for agent in scene.state.agents.values() {
-        let Some(vitals) = scene.vitals(agent) else {
-            continue;
-        };
-
-        let known = Knowledge::Reported(&vitals.unwritable_volumes);
-        for (id, used) in agent.used_resources.iter() {
-            let Some(framework) = scene.visible.frameworks.get(id) else {
-                continue;
-            };
-            for resource in used.iter() {
-                let mut warnings = warnings(known, id.as_str(), resource);
-                warnings.retain(|_| scene.reader.viewer.sees_resource(resource));
-                evidence.extend(warnings.iter().map(|warning| {
-                    let (name, host) = (named(framework), agent.info.hostname());
-                    Object::framework(framework).with(format!("{name} on {host}: {warning}"))
-                }));
-            }
+        if let Some(vitals) = scene.vitals(agent) {
+            evidence.extend(reported(scene, agent, &vitals.unwritable_volumes));
         }
     }
 
@@ -137,22 +120,45 @@ fn unwritable_volumes(report: &mut Report, scene: &Scene<'_>) {
     );
 }
 
-fn warnings(known: Knowledge<'_>, framework: &str, resource: &Resource) -> Vec<String> {
-    let reported = match known {
-        Knowledge::Reported(reported) => reported,
-        Knowledge::Nothing => return Vec::new(),
-        Knowledge::MountsOnlyPlainNames => {
-            let cause = "its agent did not report it, and Apache Mesos and releases before 0.8.0 \
-                         mount only a plain name";
-            let volume = resource.disk().and_then(Unmounted::of);
-            return Vec::from_iter(volume.map(|volume| format!("{volume}: {cause}")));
-        }
-    };
+/// The resources in use on an agent that the reader may see.
+fn visible_resources<'a>(
+    scene: &'a Scene<'_>,
+    agent: &'a Agent,
+) -> impl Iterator<Item = (&'a Framework, &'a Resource)> {
+    let used = agent.used_resources.iter();
+    let used = used.filter_map(|(id, used)| Some((&**scene.visible.frameworks.get(id)?, used)));
+    let each = used.flat_map(|(framework, used)| used.iter().map(move |one| (framework, one)));
+    each.filter(|(_, resource)| scene.reader.viewer.sees_resource(resource))
+}
 
-    let matching = reported.iter().filter(|volume| {
-        volume.framework_id == framework && resource.persistence_id() == Some(volume.id.as_str())
-    });
-    matching.map(|volume| volume.warning.clone()).collect()
+/// One line for each volume whose resource or task the reader may see.
+fn reported(scene: &Scene<'_>, agent: &Agent, volumes: &[UnmountedVolume]) -> Vec<Evidence> {
+    let line = |volume: &UnmountedVolume| {
+        let is_own = |framework: &Framework| framework.id.as_str() == volume.framework_id;
+        let tasks = Vec::from_iter(scene.tasks_on(agent).filter(|(framework, task)| {
+            is_own(framework) && volume.task_ids.iter().any(|id| id == task.id.as_str())
+        }));
+
+        let framework = if volume.id.is_empty() {
+            tasks.first()?.0
+        } else {
+            let mut resources = visible_resources(scene, agent);
+            let is_volume = |one: &Resource| one.persistence_id() == Some(volume.id.as_str());
+            resources
+                .find(|(framework, one)| is_own(framework) && is_volume(one))?
+                .0
+        };
+
+        let ids = tasks.iter().map(|(_, task)| format!(", task {}", task.id));
+        let (name, host, ids) = (
+            named(framework),
+            agent.info.hostname(),
+            String::from_iter(ids),
+        );
+        let line = format!("{name} on {host}{ids}: {}", volume.warning);
+        Some(Object::framework(framework).with(line))
+    };
+    volumes.iter().filter_map(line).collect()
 }
 
 /// No finding, because most clusters have some after an upgrade, and they only take space.

@@ -1,12 +1,12 @@
-//! A queued task fails if it must not run without a persistent volume that its executor's container
-//! did not get. Its group ends with it, and the executor's other tasks go on.
+//! A queued task fails if its executor's container lacks a lasting volume that the task asks for.
+//! Its group ends with it, and the executor's other tasks go on.
 //!
 //! The container's update leaves such a volume out, because an error there would destroy the
-//! executor. The containerizer then looks into the volume, which can be slow, so no update waits
-//! for that.
+//! executor. The containerizer also opens empty volumes to the users of a group, which can be slow,
+//! so no update waits for that.
 
 use proto::mesos::task_status::Reason;
-use proto::mesos::{TaskInfo, TaskState};
+use proto::mesos::{ContainerInfo, Resource, TaskInfo, TaskState, Volume};
 use record::warning;
 
 use crate::agent::{Agent, DeliveryId};
@@ -15,18 +15,38 @@ use crate::ids::{ContainerId, TaskId, Ticket};
 use crate::state::executor::Delivery;
 use crate::state::{Executor, ExecutorState};
 
-fn volumes_of(task: &TaskInfo, in_group: bool) -> Option<TaskVolumes> {
-    let volumes = task.resources.iter().filter(|resource| {
+fn persistent(resources: &[Resource]) -> Vec<Resource> {
+    let volumes = resources.iter().filter(|resource| {
         let disk = resource.disk.as_ref();
         disk.is_some_and(|disk| disk.persistence.is_some())
     });
-    let volumes = Vec::from_iter(volumes.cloned());
+    volumes.cloned().collect()
+}
 
-    (!volumes.is_empty()).then(|| TaskVolumes {
+fn declared(container: Option<&ContainerInfo>) -> &[Volume] {
+    container.map_or(&[], |container| &container.volumes)
+}
+
+/// `None` if the task asks nothing of its executor's container.
+fn volumes_of(executor: &Executor, task: &TaskInfo, in_group: bool) -> Option<TaskVolumes> {
+    let mut asked = TaskVolumes {
         task: TaskId::from(&task.task_id),
-        volumes,
+        volumes: persistent(&task.resources),
+        executor_volumes: persistent(&executor.info.resources),
         in_group,
-    })
+        declared: Vec::new(),
+        user: None,
+    };
+
+    let uses_executors = if in_group {
+        let own_user = task.command.as_ref().and_then(|one| one.user.clone());
+        asked.user = executor.user.clone().map(|user| own_user.unwrap_or(user));
+        asked.declared = declared(task.container.as_ref()).to_vec();
+        !asked.executor_volumes.is_empty() && !asked.declared.is_empty()
+    } else {
+        !asked.executor_volumes.is_empty() || !declared(executor.info.container.as_ref()).is_empty()
+    };
+    (uses_executors || !asked.volumes.is_empty()).then_some(asked)
 }
 
 fn volumes_to_check(executor: &Executor, delivery: &Delivery) -> Vec<TaskVolumes> {
@@ -36,9 +56,9 @@ fn volumes_to_check(executor: &Executor, delivery: &Delivery) -> Vec<TaskVolumes
     }
 
     let alone = delivery.tasks.iter().filter_map(|id| executor.queued(id));
-    let alone = alone.filter_map(|task| volumes_of(task, false));
+    let alone = alone.filter_map(|task| volumes_of(executor, task, false));
     let grouped = delivery.groups.iter().flat_map(|group| &group.tasks);
-    let grouped = grouped.filter_map(|task| volumes_of(task, true));
+    let grouped = grouped.filter_map(|task| volumes_of(executor, task, true));
     alone.chain(grouped).collect()
 }
 
