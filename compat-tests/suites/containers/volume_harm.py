@@ -73,11 +73,11 @@ def test_a_case_does_only_the_harm_that_is_known(outcomes, target, case):
         assert not absent, f"no {', '.join(map(' '.join, sorted(absent)))}: {case}"
 
 
-def test_ours_may_harm_only_a_task_that_fails_or_loses_rows_on_apache_mesos():
+def test_ours_may_only_refuse_a_task_that_fails_or_loses_rows_on_apache_mesos():
     for case in map(cases.draw, range(5000)):
         theirs = expected.possible(case, "upstream", "upstream")
         for kind, victim in expected.possible(case, "ours", "ours"):
-            assert kind in ("missing", "refused"), case
+            assert kind == "refused", case
             assert theirs & {("missing", victim), ("failed", victim), ("failed", "first")}, case
 
 

@@ -1,5 +1,4 @@
-"""A persistent volume is mounted where its task asked. If an empty one is not, the task's stderr
-and doctor say why."""
+"""A persistent volume is mounted where its task asked."""
 
 import functools
 import pathlib
@@ -77,18 +76,14 @@ def test_a_task_that_moves_the_directory_above_its_volume_ends_no_other_task():
 def test_a_custom_executor_keeps_a_deep_volume_across_a_restart_and_then_loses_it(flags):
     with agent_with_volumes(**flags) as site:
         run = functools.partial(run_in_custom_executor, site)
-        run("first", "mkdir -p db/data filled && touch filled/file")
+        run("first", "mkdir -p db/data")
         run("db", "echo before >>db/data/rows", [volume(path="db/data")])
-        run("late", "test -e filled/file && touch filled/seen", [volume("b", "filled/")])
-        assert "at 'filled/', so data written there is not kept: " in text(site, "custom")
 
         site.restart()
         run("second", "echo after >>db/data/rows")
         site.kill("db")
-        site.kill("late")
-        run("third", "echo stray >>db/data/rows; ls filled")
+        run("third", "echo stray >>db/data/rows")
         assert rows(site) == ["before", "after"]
-        assert "file\nseen\n" in text(site, "custom", "stdout")
 
 
 @pytest.mark.parametrize(
@@ -96,27 +91,21 @@ def test_a_custom_executor_keeps_a_deep_volume_across_a_restart_and_then_loses_i
     [*ISOLATORS, pytest.param({"isolation": "volume/sandbox_path"}, id="links", marks=long)],
 )
 def test_tasks_in_a_group_get_their_own_volumes_and_their_executors(flags):
-    paths = {"a": "data", "b": "data", "c": "db/data", "d": "stdout/x"}
+    paths = {"a": "data", "b": "data", "c": "db/data"}
     members = [member(name, writes(name, paths[name]), [volume(name, paths[name])]) for name in "abc"]
-    members.append(member("d", writes("d", "elsewhere"), [volume("d", paths["d"])]))
     of_executor = with_volumes(sandbox_path("PARENT", "shared", "seen"))
     members.append(member("e", writes("e", "seen"), container=of_executor))
 
-    with agent_with_volumes("abcde", **flags) as site:
+    with agent_with_volumes("abce", **flags) as site:
         start_group(site, "pod", *members, disks=[volume("e", "shared")])
-        assert [rows(site, name) for name in "abcde"] == [["a"], ["b"], ["c"], [], ["e"]]
-
-        warning = "'d' is not mounted at 'stdout/x', so data written there is not kept"
-        assert text(site, "pod", "containers/*/stderr").count("not mounted") == 1
-        assert warning in text(site, "pod", "containers/*/stderr")
-        (line,) = eventually(lambda: unmounted(site.agent.master), 60, "doctor warns")
-        assert warning in line
+        assert [rows(site, name) for name in "abce"] == [["a"], ["b"], ["c"], ["e"]]
+        assert "Mesos:" not in text(site, "pod", "containers/*/stderr")
 
 
-def test_the_default_isolators_refuse_no_empty_volume_of_a_task_in_a_group():
+def test_the_default_isolators_note_the_volumes_that_a_task_in_a_group_does_not_need():
     host = {"mode": "RO", "container_path": "host", "host_path": "/etc"}
     absolute = sandbox_path("PARENT", "exchange", "/exchange")
-    of_root = with_volumes(sandbox_path("PARENT", "shared", "seen"))
+    of_root = with_volumes(sandbox_path("PARENT", "scratch", "seen"))
     members = [
         member("ignored", writes("x", "host"), container=with_volumes(host, absolute)),
         member("own", writes("own", "data"), [volume("a")], user="nobody"),
@@ -124,12 +113,12 @@ def test_the_default_isolators_refuse_no_empty_volume_of_a_task_in_a_group():
     ]
 
     with agent_with_volumes(**DEFAULTS) as site:
-        start_group(site, "pod", *members, disks=[volume("b", "shared")])
-        assert (rows(site, "a"), rows(site, "b")) == (["own"], [])
+        start_group(site, "pod", *members)
+        assert rows(site, "a") == ["own"]
 
         notes = text(site, "pod", "containers/*/stderr")
         assert notes.count("it needs the isolator 'filesystem/linux'") == 2
-        assert "'b' is not mounted at 'seen'" in notes
+        assert "The volume at 'seen' is not mounted: the task's user may not write" in notes
         flags = http.get_json(site.agent.address, "/flags")["flags"]
         assert flags["isolation"] == DEFAULTS["isolation"]
 

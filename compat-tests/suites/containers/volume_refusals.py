@@ -1,28 +1,20 @@
-"""A task fails if its persistent volume has files and cannot be mounted. Other tasks go on."""
+"""A task fails if its persistent volume cannot be mounted. Other tasks go on."""
 
-import contextlib
 import functools
-import json
-import pathlib
 import shutil
-import subprocess
-import tempfile
 
 import pytest
 
-from harness import cgroups, messages
+from harness import cgroups
 from harness.batch import Batch
-from harness.cluster import REPOSITORY, OurAgent
 from harness.guarded import sandbox_path, with_volumes
-from harness.linux_agent import linux_agent
-from harness.long import long
 from harness.persistent_volumes import agent_with_volumes, directory_of, unmounted, volume
 from harness.v1_scheduler import capabilities
 from harness.waiting import eventually
-from suites.containers.support import share
 from suites.containers.support.volume_tasks import (
     DEFAULTS,
     ISOLATORS,
+    LEGACY,
     SLEEP,
     await_command,
     in_custom_executor,
@@ -57,17 +49,11 @@ def refusal_in_custom_executor(site, name, disk):
     return refusal(site, name)
 
 
-def test_only_a_file_outside_lost_and_found_refuses_a_launch(tmp_path):
+def test_an_empty_volume_that_cannot_be_mounted_fails_its_task(tmp_path):
     disks = (volume(path=str(tmp_path)),)
     with agent_with_volumes(**DEFAULTS) as site:
-        (directory_of(site) / "db/empty").mkdir(parents=True)
-        (directory_of(site) / "lost+found").mkdir()
-        (directory_of(site) / "lost+found/#12").touch()
-        site.run("true", resources=disks)
-
-        (directory_of(site) / "db/.keep").touch()
         message = refusal(site, site.launch(f"touch {tmp_path}/ran", resources=disks))
-        assert f"'a' has files, but cannot be mounted at '{tmp_path}': {NO_IMAGE}" in message
+        assert f"'a' cannot be mounted at '{tmp_path}': {NO_IMAGE}" in message
         assert not (tmp_path / "ran").exists() and not unmounted(site.agent.master)
 
 
@@ -77,7 +63,6 @@ def test_a_refusal_leaves_the_executor_its_tasks_and_its_files(flags):
         run = functools.partial(run_in_custom_executor, site)
         refuse = functools.partial(refusal_in_custom_executor, site)
         fill(site, "a")
-        fill(site, "b")
 
         # The executor's first task is refused, and the one that came with it runs.
         prepare = "mkdir -p db/data && echo left >db/data/file && echo left >plain"
@@ -95,14 +80,13 @@ def test_a_refusal_leaves_the_executor_its_tasks_and_its_files(flags):
         run("last", "cat db/data/file plain")
         assert "left\nleft\n" in text(site, "custom", "stdout")
         assert "Mesos:" not in text(site, "custom") and not unmounted(site.agent.master)
-        assert (rows(site, "a"), rows(site, "b")) == (["stored", "owner"], ["stored"])
+        assert (rows(site, "a"), rows(site, "b")) == (["stored", "owner"], [])
         assert site.batch.states("sidecar") == site.batch.states("owner") == ["TASK_RUNNING"]
 
 
 def test_an_executor_whose_only_task_is_refused_ends():
     with agent_with_volumes(**DEFAULTS) as site:
-        fill(site)
-        assert "has files" in refusal_in_custom_executor(site, "only", volume("a", "/db"))
+        assert NO_IMAGE in refusal_in_custom_executor(site, "only", volume("a", "/db"))
         site.until_idle()
 
 
@@ -113,8 +97,6 @@ def test_a_volume_without_its_directory_is_not_created_at_a_launch(flags):
         shutil.rmtree(directory_of(site))
         missing = f"its directory '{directory_of(site)}' is missing"
         assert missing in refusal(site, site.launch("true", resources=(volume(),)))
-        name = site.launch("true", resources=(volume(path="/db"),))
-        assert "No such file or directory" in refusal(site, name)
 
         run_in_custom_executor(site, "sidecar", "true")
         assert missing in refusal_in_custom_executor(site, "later", volume())
@@ -165,8 +147,7 @@ def test_the_rules_apply_to_a_volume_below_a_parent_volume():
         start_group(site, "own", stranger("owner", [volume("b")]))
 
         start_group(site, "empty", stranger("first"), disks=[volume("c", "shared")])
-        (line,) = eventually(lambda: unmounted(site.agent.master), 60, "doctor warns")
-        assert "'c' is not mounted at 'pod/shared'" in line
+        assert rows(site, "c") == ["first"]
 
         fill(site)
         command = f"grep stored pod/shared/rows && echo written && {SLEEP}"
@@ -216,23 +197,7 @@ def test_tasks_that_share_a_volume_at_two_paths_find_it_or_fail():
         assert rows(site, "s") == ["stored", "x", "again"]
 
 
-@pytest.mark.parametrize("isolation", ["posix/cpu", "volume/sandbox_path", "filesystem/linux"])
-def test_a_read_only_volume_that_is_linked_is_announced_as_writable(isolation):
-    reader = with_volumes(sandbox_path("PARENT", "shared", "seen") | {"mode": "RO"})
-    with agent_with_volumes("abc", isolation=isolation) as site:
-        alone = site.launch("true", resources=(volume("a", mode="RO"),))
-        site.reaches(alone, "TASK_FINISHED")
-        run_in_custom_executor(site, "later", "true", [volume("b", mode="RO")])
-        task = member("reader", f"echo written && {SLEEP}", container=reader)
-        start_group(site, "pod", task, disks=[volume("c", "shared")])
-
-        note = "is writable, although its mode is RO. A read-only volume needs the isolators"
-        notes = [text(site, alone), text(site, "custom"), text(site, "pod", "containers/*/stderr")]
-        assert [one.count(note) for one in notes] == [int(isolation != "filesystem/linux")] * 3
-
-
 def assert_survives_restarts(site, names, count):
-    """They run without a volume that has files by now."""
     for _ in range(count):
         # Doctor reuses an agent's reply for a second.
         site.agent.kill()
@@ -254,65 +219,50 @@ def start_without_volumes(site):
     run_in_custom_executor(site, "first", "mkdir -p db/data && touch db/data/file")
     run_in_custom_executor(site, "later", "true", [volume("b", "db/data")])
 
-    shared = with_volumes(sandbox_path("PARENT", "shared", "data"))
-    stranger = member("stranger", writes("x", "data"), user="nobody", container=shared)
-    start_group(site, "pod", stranger, disks=[volume("c", "shared")])
-    return [alone, "later", "stranger"]
+    absolute = with_volumes(sandbox_path("PARENT", "shared", "/db"))
+    grouped = member("grouped", f"echo written && {SLEEP}", container=absolute)
+    start_group(site, "pod", grouped, disks=[volume("c", "shared")])
+    return [alone, "later", "grouped"]
 
 
-def test_a_task_that_runs_without_its_volume_survives_a_restart_when_that_has_files():
-    with agent_with_volumes("abc", **DEFAULTS) as site:
+def test_tasks_that_run_without_their_volumes_are_warned_named_and_never_ended():
+    with agent_with_volumes("abc", **DEFAULTS, **LEGACY) as site:
         names = start_without_volumes(site)
-        for name in "abc":
-            fill(site, name)
+        notes = [text(site, names[0]), text(site, "custom"), text(site, "pod", "containers/*/stderr")]
+        assert [one.count("so data written there is not kept") for one in notes] == [1, 1, 1]
+
+        site.agent.flags["disabled_guards"] = ""
         assert_survives_restarts(site, names, 1)
+        lines = unmounted(site.agent.master)
+        for name, outcome in zip(names, ["fails", "starts without that data", "fails"], strict=True):
+            (line,) = [one for one in lines if f", task {name}: " in one]
+            assert f"The next launch {outcome}" in line
 
 
-@long
-def test_a_task_that_release_0_8_started_without_its_files_survives_the_upgrade():
-    command = [REPOSITORY / "scripts/internal/build-last-release", "4f660c03"]
-    released = pathlib.Path(subprocess.check_output(command, text=True).strip())
+def test_a_new_task_gets_no_volume_through_an_executor_that_lacks_it():
+    def in_executor(name):
+        def make(offer):
+            task = in_custom_executor(name, "true")(offer)
+            task["executor"]["resources"].append(volume("a", "/db"))
+            return task
 
-    with contextlib.ExitStack() as ending:
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(OurAgent, "program", released / "mesos-agent")
-            flags = DEFAULTS | {"launcher_dir": released}
-            site = ending.enter_context(agent_with_volumes("abc", **flags))
-            for name in "abc":
-                fill(site, name)
-            names = start_without_volumes(site)
+        return make
 
-        del site.agent.flags["launcher_dir"]
-        assert_survives_restarts(site, names, 2)
-        assert [rows(site, name) for name in "abc"] == [["stored"]] * 3
+    def in_group(name, *volumes):
+        task = member(name, SLEEP, container=with_volumes(*volumes))
+        launch_group(site, "pod", task, disks=[volume("b", "stdout/db")])
 
+    with agent_with_volumes(**DEFAULTS, **LEGACY) as site:
+        launch_together(site, in_executor("old"))
+        in_group("old-member")
+        site.batch.wait(["old", "old-member"], ["TASK_RUNNING"])
+        site.restart(disabled_guards="")
 
-@long
-@pytest.mark.skipif(bool(share.why_not()), reason=str(share.why_not()))
-def test_a_look_that_hangs_delays_no_other_container_and_ends_with_a_refusal():
-    with tempfile.TemporaryDirectory() as top, contextlib.ExitStack() as ending:
-        export, path = pathlib.Path(top, "export"), pathlib.Path(top, "share")
-        path.mkdir()
-        source = {"type": "PATH", "path": {"root": str(path)}}
-        reserved = messages.scalar("disk", 100, role="dev")
-        disks = [reserved, reserved | {"disk": {"source": source}}]
-        flags = DEFAULTS | {"resources": json.dumps([*messages.resources(8, 8192, 1000), *disks])}
-        site = ending.enter_context(linux_agent(prefix=["unshare", "--mount"], **flags))
+        launch_together(site, in_executor("new"))
+        assert NO_IMAGE in refusal(site, "new")
+        in_group("new-member", sandbox_path("PARENT", "stdout/db", "data"))
+        assert "'b' cannot be mounted at 'data'" in refusal(site, "new-member")
 
-        hanging = [volume(name, "/db", source=source) for name in "hi"]
-        site.batch.accept(lambda _: [{"type": "CREATE", "create": {"volumes": [*hanging, volume()]}}])
-        site.run("true", resources=(volume(),))
-        run_in_custom_executor(site, "sidecar", "true")
-
-        path.rename(export)
-        path.mkdir()
-        disk = share.Share(export, path, site.agent.process.pid)
-        with contextlib.closing(disk), disk.hung():
-            alone = site.launch("true", resources=(hanging[0],))
-            launch_together(site, in_custom_executor("later", "true", [hanging[1]]))
-            site.run("echo row >data/rows", resources=(volume(),))
-            site.kill("sidecar")
-            assert not site.batch.states(alone) and not site.batch.states("later")
-
-            for name in (alone, "later"):
-                assert "may have files (Failed to read" in refusal(site, name)
+        in_group("other-member")
+        site.reaches("other-member", "TASK_RUNNING")
+        assert site.batch.states("old")[-1] == site.batch.states("old-member")[-1] == "TASK_RUNNING"

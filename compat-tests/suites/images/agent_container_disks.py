@@ -12,7 +12,7 @@ from harness.cluster import BIN_DIR, OurMaster, under
 from harness.docker_tasks import HOST_FILES, REASON, daemon  # noqa: F401
 from harness.linux_agent import LinuxAgent
 from harness.messages import scalar
-from harness.persistent_volumes import volume
+from harness.persistent_volumes import unmounted, volume
 from harness.waiting import eventually
 
 pytestmark = [
@@ -60,9 +60,9 @@ def agent_with_disk(disk, view, enter=(), **flags):
 
 
 @contextlib.contextmanager
-def agent_in_container(disk, *options):
+def agent_in_container(disk, *options, **flags):
     with agents_container(*options) as (root, enter):
-        with agent_with_disk(disk, root, enter, work_dir="/work/agent") as started:
+        with agent_with_disk(disk, root, enter, work_dir="/work/agent", **flags) as started:
             yield started
 
 
@@ -87,16 +87,18 @@ def test_no_task_puts_its_first_row_into_the_agents_container(kept):
         site.run("true")
 
 
-def test_rows_that_are_already_there_keep_their_tasks_also_through_a_restart(kept):
-    with agent_in_container("/disk", kept) as (site, one, rows):
-        rows.write_text("row\n")
+def test_a_task_that_runs_there_survives_and_is_reported_but_the_next_one_fails(kept):
+    legacy = {"disabled_guards": "lasting_volumes"}
+    with agent_in_container("/disk", kept, **legacy) as (site, one, rows):
         task = site.launch(f"until [ -e data/go ]; do sleep 0.1; done; {ADD_ROW}", resources=(one,))
         site.reaches(task, "TASK_RUNNING")
 
-        rows.unlink()
-        site.restart()
+        site.restart(disabled_guards="")
+        line = "and would be deleted with that. The next launch fails"
+        eventually(lambda: line in "".join(unmounted(site.agent.master)), 90, "doctor warns")
         rows.with_name("go").touch()
         site.reaches(task, "TASK_FINISHED")
+        site.reaches(site.launch(ADD_ROW, resources=(one,)), "TASK_FAILED")
         assert rows.read_text() == "row\n"
 
 

@@ -169,6 +169,7 @@ def test_a_replica_with_a_volume_returns_with_its_drained_agent(site):
 
 
 def test_saved_data_reaches_the_volume_once_its_path_is_in_the_sandbox(site):
+    site.change("/etc/default/mesos-agent", "MESOS_DISABLED_GUARDS=lasting_volumes", "agent2")
     site.add_agent()
     create_volume(site.agent_id("agent2"), "dev", "pg-data")
     shop = site.start_shop()

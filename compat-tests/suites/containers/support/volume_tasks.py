@@ -18,6 +18,7 @@ ISOLATORS = [
     pytest.param(DEFAULTS, id="defaults"),
     pytest.param({"isolation": "filesystem/linux"}, id="linux"),
 ]
+LEGACY = {"disabled_guards": "lasting_volumes"}
 SLEEP = "exec sleep 1000"
 SANDBOXES = "slaves/*/frameworks/*/executors"
 #: Makes a task of a group from an offer.

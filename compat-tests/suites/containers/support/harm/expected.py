@@ -1,11 +1,8 @@
 """The harm that each build may do. Any other harm fails a case.
 
-Target upstream tests what this file says of Apache Mesos 1.11.0. For Mesos in Rust it has the rules
-of docs/reference/volume-rules.md: a volume with files is mounted or its task is refused, and
-only an empty one may stay out, with a warning.
+Target upstream tests what this file says of Apache Mesos 1.11.0. Mesos in Rust has one rule: a task
+gets its volume, or it is refused before it starts.
 """
-
-import dataclasses
 
 from .cases import Case, Launch
 from .scenario import Harm
@@ -37,8 +34,6 @@ def we_mount(case: Case, launch: Launch) -> bool:
         return (launch.path, case.isolators) == ("plain", "linux")
     if (launch.executor, launch.holder) == ("custom_docker", "task"):
         return False
-    if launch.has_parent_volume and (launch.user, case.isolators) == ("nobody", "default"):
-        return False
     return launch.path != "absolute" or launch.in_image
 
 
@@ -57,12 +52,6 @@ def launcher(case: Case, task: str, before: str, after: str) -> str:
     return before if task == "first" or case.moment in ("never", "relaunched") else after
 
 
-def has_files(case: Case, task: str, before: str) -> bool:
-    """Whether the volume has any when the task is launched."""
-    mounts = apache_mounts if before == APACHE else we_mount
-    return task == "second" and case.recreated == "no" and mounts(case, case.launch("first"))
-
-
 def by_apache(case: Case, task: str, writer: str) -> set[Harm]:
     launch = case.launch(task)
     if apache_refuses(case, launch):
@@ -70,24 +59,15 @@ def by_apache(case: Case, task: str, writer: str) -> set[Harm]:
         return {Harm("failed", one) for one in [task, *["sidecar"] * launch.has_file_at_path]}
     if apache_mounts(case, launch):
         return set()
-    return {Harm(kind, writer) for kind in ("missing", "silent", "blind")}
+    return {Harm(kind, writer) for kind in ("missing", "blind")}
 
 
-def by_us(case: Case, task: str, writer: str, before: str) -> set[Harm]:
-    launch = case.launch(task)
-    if has_files(case, task, before):
-        # A volume with files is linked for any user, and the writers' files are open to all.
-        as_root = dataclasses.replace(launch, user="root")
-        return set() if we_mount(case, as_root) else {Harm("refused", task)}
-
-    if not we_mount(case, launch):
-        return {Harm("refused", task) if apache_refuses(case, launch) else Harm("missing", writer)}
-
+def by_us(case: Case, task: str, before: str) -> set[Harm]:
     # An executor that Apache Mesos started without the volume keeps its own files at that path.
-    is_inherited = (task, case.successor, before) == ("second", "same", APACHE)
-    if is_inherited and not apache_mounts(case, case.launch("first")):
-        return {Harm("missing", writer), Harm("silent", writer)}
-    return set()
+    launch = case.launch(task)
+    is_inherited = launch.is_custom and (task, case.successor, before) == ("second", "same", APACHE)
+    is_covered = is_inherited and not apache_mounts(case, case.launch("first"))
+    return set() if we_mount(case, launch) and not is_covered else {Harm("refused", task)}
 
 
 def by_launches(case: Case, before: str, after: str) -> set[Harm]:
@@ -96,7 +76,7 @@ def by_launches(case: Case, before: str, after: str) -> set[Harm]:
         if launcher(case, task, before, after) == APACHE:
             harm |= by_apache(case, task, writer)
         else:
-            harm |= by_us(case, task, writer, before)
+            harm |= by_us(case, task, before)
     return harm
 
 
@@ -123,7 +103,7 @@ def by_lingerer(case: Case, after: str) -> set[Harm]:
         harm.add(Harm("failed", "second"))
     if case.habit == "save":
         savers = ["first", "second"] if after == APACHE else ["first"]
-        harm |= {Harm(kind, saver) for kind in ("ended", "missing", "silent") for saver in savers}
+        harm |= {Harm(kind, saver) for kind in ("ended", "missing") for saver in savers}
     return harm
 
 
@@ -137,7 +117,7 @@ def lost_in_docker(case: Case, after: str) -> set[Harm]:
         return set()
 
     victims = [*writers(case), "sidecar"]
-    return {Harm(kind, one) for kind in ("ended", "failed", "missing", "silent") for one in victims}
+    return {Harm(kind, one) for kind in ("ended", "failed", "missing") for one in victims}
 
 
 def possible(case: Case, before: str, after: str) -> set[Harm]:

@@ -19,14 +19,12 @@ from .writer import PATIENCE, Writer
 AGENTS_TURN = 4.0
 #: The launch phases in which a task waits for a volume, or for its deletion.
 WAITING_PHASES = ("held_resources", "storing_resources")
-WARNING = "is not mounted"
 #: With the volume, the path, the cause and the remedy.
-REFUSAL = re.compile(r"Persistent volume '.+' .*cannot be mounted at '.+': \w.+\. [A-Z]\w+ ")
+REFUSAL = re.compile(r"Persistent volume '.+' cannot be mounted at '.+': \w.+\. [A-Z]\w+ ")
 
 
 class Harm(NamedTuple):
     #: missing  an acknowledged row is not in the volume
-    #: silent   the same, and the writer's stderr has no warning
     #: blind    it runs, but does not find the rows that the volume had at its launch
     #: overlap  it writes to the volume while the second task does so from another container
     #: stale    one of its rows has survived a DESTROY
@@ -351,5 +349,3 @@ class Scenario:
                     self.note("stale", writer.role, sorted(stale))
             elif missing := [row for row in writer.acknowledged if row not in rows]:
                 self.note("missing", writer.role, missing)
-                if WARNING not in (writer.sandbox / "stderr").read_text(errors="replace"):
-                    self.note("silent", writer.role, "its stderr has no warning")

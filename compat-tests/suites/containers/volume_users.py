@@ -1,0 +1,243 @@
+"""Which users can read and write a persistent volume: those of its pod, readers, and strangers."""
+
+import pathlib
+import pwd
+import subprocess
+
+import pytest
+
+from harness import cgroups, plain_image
+from harness.batch import Batch
+from harness.guarded import mapped, sandbox_path, with_volumes
+from harness.persistent_volumes import agent_with_volumes, directory_of, unmounted, volume
+from harness.v1_scheduler import capabilities
+from harness.waiting import eventually
+from suites.containers.support.volume_tasks import (
+    DEFAULTS,
+    ISOLATORS,
+    SLEEP,
+    launch_group,
+    member,
+    rows,
+    run_in_custom_executor,
+    start_group,
+    text,
+)
+
+REASON = cgroups.why_not()
+pytestmark = [
+    pytest.mark.ours_only("1.11.0 changes no volume for a pod's users, and protects no link"),
+    pytest.mark.skipif(bool(REASON), reason=str(REASON)),
+]
+POSTGRES = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres"), default=None)
+LINKS = {"isolation": "volume/sandbox_path"}
+COMMON = [volume("a", "shared")]
+WRITABLE = "is writable, although its mode is RO. A read-only volume needs the isolators"
+
+
+def in_pod(name, user, command, path="shared", mode="RW", **more):
+    """Has its executor's volume at `data`."""
+    container = with_volumes(sandbox_path("PARENT", path, "data") | {"mode": mode})
+    line = f"{command} && echo written && {SLEEP}"
+    return member(name, line, user=user, container=container, **more)
+
+
+def end(site, *names):
+    """Ends a pod, and waits until its executor has given the volume back."""
+    site.batch.scheduler.kill(names[0], site.agent.registered_with_master())
+    site.batch.wait(names)
+    site.until_idle()
+
+
+def owner(path):
+    return pwd.getpwuid(path.stat().st_uid).pw_name
+
+
+def can_read(user, path):
+    done = subprocess.run(["cat", path], user=user, group=pwd.getpwnam(user).pw_gid, extra_groups=[])
+    return done.returncode == 0
+
+
+def change_framework(site, **info):
+    site.batch.scheduler.call("TEARDOWN")
+    site.batch = Batch(site.agent.master, "other", **info)
+
+
+@pytest.mark.parametrize("flags", [*ISOLATORS, pytest.param(LINKS, id="links")])
+def test_the_first_writer_gets_an_empty_volume_and_the_later_ones_may_write(flags):
+    with agent_with_volumes(**flags) as site:
+        tasks = [
+            in_pod("reader", "sys", "ls data/", mode="RO"),
+            in_pod("init", "root", "touch data/init"),
+            in_pod("db", "nobody", "touch data/db"),
+            in_pod("sidecar", "daemon", "touch data/sidecar"),
+            in_pod("part", "bin", "touch data/own", path="shared/part"),
+        ]
+        start_group(site, "pod", *tasks, disks=COMMON)
+
+        top = directory_of(site)
+        assert [owner(top), owner(top / "part")] == ["nobody", "bin"]
+        assert [owner(top / one) for one in ("db", "sidecar")] == ["nobody", "daemon"]
+        assert "Mesos:" not in text(site, "pod", "containers/*/stderr")
+
+        # The volume has files now.
+        late = in_pod("late", "games", "cat data/db && ! touch data/late")
+        launch_group(site, "pod", late, disks=COMMON)
+        output = "containers/*/stdout"
+        eventually(lambda: text(site, "pod", output).count("written") == 6, 60, "late has read")
+        assert owner(top) == "nobody"
+
+
+def test_a_sidecar_takes_no_directory_from_a_database():
+    with agent_with_volumes(**DEFAULTS) as site:
+        change_framework(site, user="nobody")
+        sidecar = in_pod("sidecar", "daemon", "touch data/sidecar")
+        start_group(site, "pod", sidecar, in_pod("db", "nobody", "touch data/db"), disks=COMMON)
+        assert owner(directory_of(site)) == "nobody"
+
+        # An operator has prepared this volume for a database that starts as root.
+        change_framework(site)
+        subprocess.run(["chown", "bin", directory_of(site, "b")], check=True)
+        start_group(site, "next", sidecar, disks=[volume("b", "shared")])
+        assert owner(directory_of(site, "b")) == "bin"
+
+
+def test_a_shared_volume_is_linked_and_keeps_its_owner_and_mode():
+    shared = volume("s", "shared") | {"shared": {}}
+    with agent_with_volumes(**DEFAULTS) as site:
+        sharing = capabilities("MULTI_ROLE", "RESERVATION_REFINEMENT", "SHARED_RESOURCES")
+        change_framework(site, capabilities=sharing)
+        site.batch.accept(lambda _: [{"type": "CREATE", "create": {"volumes": [shared]}}])
+        eventually(directory_of(site, "s").exists, 30, "the volume is created")
+
+        task = in_pod("db", "nobody", "test -L data && ! touch data/rows")
+        start_group(site, "pod", task, disks=[shared])
+        found = directory_of(site, "s").stat()
+        assert (found.st_uid, found.st_mode & 0o7777) == (0, 0o755)
+        (line,) = eventually(lambda: unmounted(site.agent.master, "volumes_unwritable"), 60)
+        assert ", task db: " in line
+
+
+@pytest.mark.skipif(not POSTGRES, reason="not installed: postgresql")
+@pytest.mark.parametrize("executor_user", ["root", "daemon"])
+def test_postgresql_keeps_its_rows_in_a_pod_with_a_user(executor_user):
+    initdb = f"{POSTGRES.with_name('initdb')} --no-sync --no-locale --wal-segsize=1 data/"
+
+    def database(name, *statements):
+        start = f"(test -e data/PG_VERSION || {initdb}) >&2"
+        script = f"printf '%s\\n' {' '.join(map(repr, statements))}"
+        return in_pod(name, "nobody", f"{start} && {script} | {POSTGRES} --single -D data/ postgres")
+
+    with agent_with_volumes(**DEFAULTS) as site:
+        change_framework(site, user=executor_user)
+        fill = "CREATE TABLE t AS SELECT generate_series(1, 30)"
+        start_group(site, "one", database("db1", fill), in_pod("side1", "bin", "true"), disks=COMMON)
+        end(site, "db1", "side1")
+
+        count = database("db2", "SELECT count(*) FROM t")
+        start_group(site, "two", in_pod("side2", "bin", "true"), count, disks=COMMON)
+        assert 'count = "30"' in text(site, "two", "containers/*/stdout")
+
+
+def test_a_range_of_groups_still_opens_a_volume_that_a_pod_has_got():
+    with agent_with_volumes(**DEFAULTS) as site:
+        tasks = [in_pod("db", "nobody", "touch data/db"), in_pod("sidecar", "daemon", "true")]
+        start_group(site, "one", *tasks, disks=COMMON)
+        end(site, "db", "sidecar")
+
+        site.restart(isolation="filesystem/linux", volume_gid_range="[9000-9100]")
+        start_group(site, "two", in_pod("late", "bin", "touch data/late"), disks=COMMON)
+        assert owner(directory_of(site) / "late") == "bin"
+
+
+def test_only_a_volume_that_is_linked_while_it_is_empty_is_closed_to_strangers():
+    with agent_with_volumes("abcd", **DEFAULTS) as site:
+        (directory_of(site, "b") / "rows").touch()
+        directory_of(site, "c").chmod(0o777)
+        assert directory_of(site).stat().st_mode & 0o7777 == 0o755
+
+        def is_open_after_use(name):
+            site.run("echo row >>data/rows", resources=(volume(name),))
+            return can_read("nobody", directory_of(site, name) / "rows")
+
+        assert list(map(is_open_after_use, "abca")) == [False, True, True, False]
+
+        # The next task's user gets the volume, as on Apache Mesos.
+        assert site.run("cat data/rows", resources=(volume(),), user="daemon") == "row\nrow\n"
+        assert not can_read("nobody", directory_of(site) / "rows")
+
+        site.restart(disabled_guards="private_directories")
+        assert list(map(is_open_after_use, "ad")) == [True, True]
+
+
+@pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))
+def test_an_image_that_switches_to_its_own_user_reads_a_volume_that_was_closed(tmp_path):
+    with agent_with_volumes(**DEFAULTS) as site:
+        site.run("echo row >data/rows", resources=(volume(),))
+        site.run("echo row >data/rows && chmod 00750 data/", resources=(volume("b"),))
+
+        site.restart(**plain_image.flags(tmp_path))
+        volumes = [mapped("data", "/db"), mapped("/etc/passwd", "/etc/passwd", "RO")]
+        container = plain_image.IN_IMAGE | {"volumes": volumes}
+        command = "/bin/busybox start-stop-daemon -S -c 1:1 -x /bin/cat -- /db/rows"
+        assert site.run(command, container, resources=(volume(),)) == "row\n"
+
+        # PostgreSQL does not start if its own mode is widened.
+        site.run("true", container, resources=(volume("b"),))
+        assert directory_of(site, "b").stat().st_mode & 0o7777 == 0o750
+
+
+@pytest.mark.parametrize(
+    "flags",
+    [
+        *ISOLATORS,
+        pytest.param(LINKS, id="links"),
+        pytest.param(DEFAULTS | {"launcher": "posix"}, id="posix"),
+    ],
+)
+def test_a_reader_cannot_delete_rows_and_its_neighbor_still_writes(flags):
+    attempt = "grep -q row data/rows && ! rm data/rows && ! touch data/new"
+    check = {"type": "COMMAND", "command": {"value": "grep -q row data/rows"}}
+    check |= {"delay_seconds": 0, "interval_seconds": 1}
+    with agent_with_volumes(**flags) as site:
+        for name in "ab":
+            site.run("echo row >data/rows", resources=(volume(name),))
+        site.run(attempt, resources=(volume(mode="RO"),))
+
+        tasks = [
+            in_pod("backup", "root", attempt, mode="RO", health_check=check),
+            in_pod("db", "root", "echo more >>data/rows"),
+            member("own", f"{attempt} && echo written && {SLEEP}", [volume("b", mode="RO")]),
+        ]
+        start_group(site, "pod", *tasks, disks=COMMON)
+        assert (rows(site, "a"), rows(site, "b")) == (["row", "more"], ["row"])
+        assert "Mesos:" not in text(site, "pod", "containers/*/stderr")
+
+        def is_healthy():
+            site.batch.pump()
+            return any(one.get("healthy") for one in site.batch.statuses["backup"])
+
+        eventually(is_healthy, 60, "the reader's check has passed")
+        site.restart()
+        end(site, "backup", "db", "own")
+        site.run("echo last >>data/rows", resources=(volume(),))
+
+
+def test_a_link_that_stays_writable_is_announced():
+    both = [sandbox_path("PARENT", "shared/in", "in") | {"mode": "RO"}]
+    both.append(sandbox_path("PARENT", "shared/out", "out"))
+    with agent_with_volumes(**DEFAULTS) as site:
+        run_in_custom_executor(site, "later", "true", [volume("b", mode="RO")])
+        command = f"touch out/file && echo written && {SLEEP}"
+        start_group(site, "pod", member("t", command, container=with_volumes(*both)), disks=COMMON)
+
+        notes = [text(site, "custom"), text(site, "pod", "containers/*/stderr")]
+        assert [one.count(WRITABLE) for one in notes] == [1, 1]
+
+
+def test_a_reader_runs_with_a_warning_if_the_agent_may_not_mount():
+    without = ["setpriv", "--bounding-set=-sys_admin"]
+    with agent_with_volumes(prefix=without, launcher="posix", **DEFAULTS) as site:
+        name = site.launch("ls data/", resources=(volume(mode="RO"),))
+        site.reaches(name, "TASK_FINISHED")
+        assert WRITABLE in text(site, name)
