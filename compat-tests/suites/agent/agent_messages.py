@@ -28,8 +28,9 @@ def group(offer, task):
 
 
 @pytest.mark.needs("mesos")
-def test_a_task_whose_volume_is_not_mounted_runs_and_is_reported(start_cluster, tmp_path):
-    site = start_cluster(resources="cpus:8;mem:4096;disk:1000;disk(dev):100")
+def test_without_the_guard_a_task_runs_without_its_volume_and_is_reported(start_cluster, tmp_path):
+    resources = "cpus:8;mem:4096;disk:1000;disk(dev):100"
+    site = start_cluster(resources=resources, disabled_guards="lasting_volumes")
     batch = Batch(site.master.address, "databases")
     paths = {"plain": "data", "nested": "/db/data", "grouped": "/pod/data"}
 

@@ -28,12 +28,19 @@ def test_the_default_volume_gives_a_task_a_private_directory_with_the_mode_of_th
     assert not file.exists()
 
 
-def test_a_host_directory_covers_another_in_the_container_alone_and_is_writable_in_any_mode(site, tmp_path):
+def test_a_host_directory_covers_another_in_the_container_alone(site, tmp_path):
     source, target = tmp_path / "source", tmp_path / "target"
     source.mkdir()
     target.mkdir()
-    site.output(f": > {target}/file", user="root", container=with_volumes(mapped(source, str(target), "RO")))
+    site.output(f": > {target}/file", user="root", container=with_volumes(mapped(source, str(target))))
     assert [(source / "file").exists(), (target / "file").exists()] == [True, False]
+
+
+@pytest.mark.ours_only("with this isolator, 1.11.0 ignores the mode RO")
+def test_a_task_cannot_delete_the_files_of_a_read_only_volume(site, tmp_path):
+    (tmp_path / "rows").write_text("row")
+    container = with_volumes(mapped(tmp_path, "/opt", "RO"))
+    assert site.output("rm /opt/rows; cat /opt/rows", user="root", container=container) == "row"
 
 
 @pytest.mark.parametrize(

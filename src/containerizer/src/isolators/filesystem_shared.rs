@@ -126,14 +126,11 @@ impl Isolator for FilesystemShared {
             );
             check_overlap(target, &taken)?;
             taken.push(target);
-            if volume.mode() == Mode::Ro {
-                tracing::warn!(
-                    "Volume '{}' of container {id} is writable: read-only volumes need filesystem/linux",
-                    target.display()
-                );
-            }
-            info.mounts
-                .push(rootfs::bind(&source, target, libc::MS_REC));
+            let flags = match volume.mode() {
+                Mode::Ro => libc::MS_REC | libc::MS_RDONLY,
+                Mode::Rw => libc::MS_REC,
+            };
+            info.mounts.push(rootfs::bind(&source, target, flags));
         }
         if config.container_info.is_some() {
             info.clone_namespaces.push(libc::CLONE_NEWNS);
