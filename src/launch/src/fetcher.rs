@@ -13,7 +13,9 @@ mod download;
 mod libarchive;
 mod locale;
 mod piped;
+mod staging;
 mod uri;
+mod volumes;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -26,6 +28,7 @@ use stout::flags::{LoggingFlags, LoggingLevel, Outcome, Source, StandardFlags};
 
 use crate::log::{self, Severity};
 use crate::{environment, error, info, warning};
+use volumes::Volumes;
 
 pub use archive::{is_archive, without_options};
 pub use uri::{basename, is_net};
@@ -95,15 +98,18 @@ fn run(environment: &BTreeMap<String, String>) -> Result<(), String> {
         return Err("Missing sandbox directory".to_owned());
     }
     create_cache_directory(&mut info).map_err(|why| format!("Could not create the fetcher cache directory: {why}"))?;
+    let volumes = Volumes::find(info.sandbox_directory.as_ref())
+        .map_err(|error| format!("Failed to look for volumes in the sandbox: {}", stout::strerror(&error)))?;
     if let Some(user) = &info.user {
         switch_user(user).map_err(|_| format!("Fetcher could not execute `os::su()` for user '{user}'"))?;
     }
-    let fetcher = Fetcher { info: &info };
+    let fetcher = Fetcher { info: &info, volumes };
     for item in &info.items {
         let uri = &item.uri.value;
         let fetched = fetcher.fetch(item).map_err(|why| fetcher.failure(uri, &why))?;
         info!("Fetched '{uri}' to '{fetched}'");
     }
+    fetcher.volumes.report_rest();
     info!("Successfully fetched all URIs into '{}'", info.sandbox_directory);
     Ok(())
 }
@@ -145,6 +151,7 @@ fn switch_user(name: &str) -> Result<(), String> {
 
 struct Fetcher<'a> {
     info: &'a FetcherInfo,
+    volumes: Volumes,
 }
 
 impl Fetcher<'_> {
@@ -186,13 +193,25 @@ impl Fetcher<'_> {
         Ok(format!("{sandbox}/{output}"))
     }
 
+    /// Whether `path` leads to a volume's file, which stays. With `output_file`, a framework names the
+    /// file that it wants replaced, for example to update a configuration in its volume.
+    fn keeps(&self, uri: &Uri, path: &str) -> bool {
+        uri.output_file.is_none() && self.volumes.keeps_file(path.as_ref())
+    }
+
     fn past_cache(&self, uri: &Uri) -> Result<String, String> {
         info!("Fetching '{}' directly into the sandbox directory", uri.value);
         let path = self.destination(uri)?;
+        if self.keeps(uri, &path) {
+            if uri.extract() && !uri.executable() && is_archive(&path) {
+                return Err("A volume has a file with the archive's name. Set output_file".to_owned());
+            }
+            return Ok(path);
+        }
         self.download(&uri.value, &path)?;
         if uri.executable() {
             make_executable(&path)?;
-        } else if uri.extract() && !archive::extract(&path, &path, &self.info.sandbox_directory)? {
+        } else if uri.extract() && !archive::extract(&path, &path, &self.info.sandbox_directory, &self.volumes)? {
             not_an_archive(uri);
         }
         Ok(path)
@@ -219,10 +238,13 @@ impl Fetcher<'_> {
         let sandbox = &self.info.sandbox_directory;
         if !uri.executable() && uri.extract() {
             let name = if path.ends_with(".gz") { path.clone() } else { basename(&uri.value).unwrap_or_default() };
-            if archive::extract(cached, &name, sandbox)? {
+            if archive::extract(cached, &name, sandbox, &self.volumes)? {
                 return Ok(sandbox.clone());
             }
             not_an_archive(uri);
+        }
+        if self.keeps(uri, &path) {
+            return Ok(path);
         }
         download::copy(cached, &path)?;
         if uri.executable() {

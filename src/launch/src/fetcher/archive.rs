@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use super::libarchive::Reader;
+use super::volumes::Volumes;
 use crate::program::{self, Call};
 use crate::{info, warning};
 
@@ -17,20 +18,26 @@ pub fn is_archive(name: &str) -> bool {
 
 /// Unpacks `source` into `directory` if its name says that it is packed; gives whether it does.
 /// A file that is only compressed gets `name`, without its directory and `.gz`. The cache has its own names for files.
-pub fn extract(source: &str, name: &str, directory: &str) -> Result<bool, String> {
+pub fn extract(source: &str, name: &str, directory: &str, volumes: &Volumes) -> Result<bool, String> {
     let failed = |why: String| format!("Failed to extract archive '{source}' to '{directory}': {why}");
     if TAR.iter().any(|ending| source.ends_with(ending)) || source.ends_with(".zip") {
         match Reader::new() {
-            Ok(reader) => reader.unpack(source, directory).map_err(failed)?,
+            Ok(reader) => reader.unpack(source, directory, volumes).map_err(failed)?,
             Err(error) => {
                 warning!("Unpacking with tar or unzip, which understand fewer archives than libarchive (package libarchive13): {error}");
-                by_program(source, directory).map_err(failed)?;
+                let unpack = |directory: &str| by_program(source, directory);
+                let unpacked = if volumes.is_empty() { unpack(directory) } else { super::staging::unpack(directory, volumes, unpack) };
+                unpacked.map_err(failed)?;
             }
         }
     } else if source.ends_with(".gz") {
         let name = Path::new(name.strip_suffix(".gz").unwrap_or(name)).file_name().unwrap_or_default();
+        let path = Path::new(directory).join(name);
+        if volumes.keeps_file(&path) {
+            return Ok(true);
+        }
         let packed = File::open(source).map_err(|error| failed(stout::strerror(&error)))?;
-        let unpacked = super::download::create(&Path::new(directory).join(name)).map_err(|error| failed(stout::strerror(&error)))?;
+        let unpacked = super::download::create(&path).map_err(|error| failed(stout::strerror(&error)))?;
         let gunzip = call("gunzip").args(["-d", "-c"]).stdin(packed).stdout(unpacked);
         run(gunzip, "gunzip").map_err(|why| format!("Failed to extract '{source}': 'gunzip -d -c' failed: {why}"))?;
     } else {

@@ -9,6 +9,7 @@ use std::path::{Component, Path, PathBuf};
 use libloading::Library;
 
 use super::locale;
+use super::volumes::{self, Place, Volumes};
 use crate::warning;
 
 const LIBRARY: &str = "libarchive.so.13";
@@ -34,6 +35,7 @@ pub struct Reader {
     next: unsafe extern "C" fn(Pointer, *mut Pointer) -> c_int,
     extract: unsafe extern "C" fn(Pointer, Pointer, c_int) -> c_int,
     error: GetName,
+    file_type: unsafe extern "C" fn(Pointer) -> libc::mode_t,
     /// The path of an entry, and the target of a hard link.
     names: [(GetName, SetName); 2],
     /// Last: the functions are in it.
@@ -57,6 +59,7 @@ impl Reader {
                 next: *library.get("archive_read_next_header")?,
                 extract: *library.get("archive_read_extract")?,
                 error: *library.get("archive_error_string")?,
+                file_type: *library.get("archive_entry_filetype")?,
                 names: [
                     (
                         *library.get("archive_entry_pathname")?,
@@ -78,7 +81,7 @@ impl Reader {
     }
 
     /// Unpacks the file `source` into `directory`.
-    pub fn unpack(self, source: &str, directory: &str) -> Result<(), String> {
+    pub fn unpack(self, source: &str, directory: &str, volumes: &Volumes) -> Result<(), String> {
         let sandbox = Sandbox::at(directory).map_err(|error| stout::strerror(&error))?;
         let source = CString::new(source).map_err(|error| error.to_string())?;
         locale::use_utf8();
@@ -132,11 +135,58 @@ impl Reader {
                 continue;
             }
 
+            let owned = |name: &CStr| PathBuf::from(OsStr::from_bytes(name.to_bytes()));
+            let path = path.map(owned).ok_or("An entry has no name")?;
             // SAFETY: the entry is the archive's current one.
-            if unsafe { (self.extract)(self.archive, entry, OPTIONS) } != OK {
-                return Err(self.error());
-            }
+            unsafe { self.write(entry, &path, target.map(owned), volumes) }?;
         }
+    }
+
+    /// Unpacks an entry to `path`, unless that would change a volume's file. `target` is that of a
+    /// hard link.
+    ///
+    /// # Safety
+    ///
+    /// `entry` must be the archive's current one.
+    unsafe fn write(
+        &self,
+        entry: Pointer,
+        path: &Path,
+        target: Option<PathBuf>,
+        volumes: &Volumes,
+    ) -> Result<(), String> {
+        let extract = |to: &Path| {
+            let to = CString::new(to.as_os_str().as_bytes()).map_err(|error| error.to_string())?;
+            // SAFETY: the entry is the current one, and the new name is copied.
+            let status = unsafe {
+                (self.names[0].1)(entry, to.as_ptr());
+                (self.extract)(self.archive, entry, OPTIONS)
+            };
+            (status == OK).then_some(()).ok_or_else(|| self.error())
+        };
+        // SAFETY: the entry lives until the next one is read.
+        let file_type = unsafe { (self.file_type)(entry) };
+
+        // A hard link can bring content with it, and later URIs would write through it.
+        let is_taken = |path: &Path| volumes.place(path) == Place::Taken;
+        if let Some(target) = target.as_deref().filter(|target| is_taken(target)) {
+            volumes.report_kept(if is_taken(path) { path } else { target });
+            return Ok(());
+        }
+
+        match volumes.place(path) {
+            Place::Sandbox => extract(path)?,
+            Place::Free if file_type == libc::S_IFREG && target.is_none() => {
+                volumes.add(path, extract)?;
+            }
+            Place::Free => {
+                extract(path)?;
+                volumes.record_added(path);
+            }
+            Place::Taken if file_type == libc::S_IFDIR && path.is_dir() => {}
+            Place::Taken => volumes.report_kept(path),
+        }
+        Ok(())
     }
 
     fn error(&self) -> String {
@@ -185,16 +235,7 @@ struct Sandbox {
 impl Sandbox {
     fn at(directory: &str) -> std::io::Result<Self> {
         let root = Path::new(directory).canonicalize()?;
-        let deep = std::env::var(super::VOLUMES_VARIABLE).unwrap_or_default();
-        let links = root
-            .read_dir()?
-            .flatten()
-            .map(|entry| entry.path())
-            .chain(
-                deep.lines()
-                    .map(|path| root.join(path).components().collect()),
-            )
-            .filter(|path| path.is_symlink());
+        let links = volumes::links(&root)?.into_iter();
         Ok(Self {
             volumes: links.filter_map(|link| link.canonicalize().ok()).collect(),
             root,
