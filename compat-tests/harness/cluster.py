@@ -265,7 +265,7 @@ class OurAgent(Daemon):
         flags = dict(dict(master=self.master, ip="127.0.0.1", port=self.port, work_dir=self.work_dir, hostname="localhost",
                           runtime_dir=self.directory / "run", launcher_dir=self.launcher_dir, launcher="posix",
                           isolation="posix/cpu,posix/mem", systemd_enable_support="false",
-                          fetcher_cache_dir=self.directory / "fetch",  # an agent empties its cache when it starts, so none is shared
+                          fetcher_cache_dir=self.directory / "fetch",  # an agent of 1.11.0 empties this when it starts, so none is shared
                           resources=Cluster.RESOURCES), **self.flags)
         flags |= secured.agent_flags(flags)
         return [f"--{k}={v}" for k, v in flags.items()]

@@ -202,7 +202,7 @@ def test_no_store_is_used_below_the_directory_of_another_user(registry: Registry
     with linux_agent(None, docker_store_dir=tmp_path / "store", fetcher_cache_dir=tmp_path / "fetch", **IMAGES) as site:
         assert site.run("cat $MESOS_SANDBOX/file", image, uris=uris) == "fetched"
         assert not list(tmp_path.iterdir())
-        assert list(site.agent.work_dir.glob("store/fetch/*/*file"))
+        assert list(site.agent.work_dir.glob("store/fetch/agent-*/*/*file"))
         site.logs(f"'{tmp_path}' belongs to user {NOBODY}")
         site.until_idle()
         site.restart(disabled_guards="store_owner")

@@ -4,6 +4,7 @@
 
 mod cache;
 mod cause;
+mod own_directory;
 mod size;
 mod steps;
 pub(crate) mod survivors;
@@ -23,10 +24,11 @@ use proto::mesos::slave::ContainerConfig;
 use crate::concurrency::blocking::{self, Dependency};
 use crate::host::process::Handle;
 use crate::host::spawn::{Command, spawn};
-use crate::files::{sandbox, store_dir};
+use crate::files::sandbox;
 use crate::host::process;
 use crate::{Config, placement};
 use cache::{Cache, Claim};
+use own_directory::OwnDirectory;
 pub use steps::Fetcher;
 
 /// As whom files are fetched.
@@ -38,12 +40,11 @@ fn user(container: &ContainerConfig) -> Option<String> {
 pub type Sizes = HashMap<String, Result<u64, String>>;
 
 /// Claims what the container wants through the cache. Blocks.
-pub fn claim(config: &Config, cache: &Arc<Cache>, container: &ContainerConfig, sizes: &Sizes) -> Vec<Claim> {
+pub fn claim(directory: &OwnDirectory, cache: &Arc<Cache>, container: &ContainerConfig, sizes: &Sizes) -> Vec<Claim> {
     let uris: Vec<Option<&str>> =
         container.command_info.uris.iter().map(|uri| uri.cache().then_some(uri.value.as_str())).collect();
-    // A cleaner may have removed the directory, and another user made it again.
-    if let Err(error) = store_dir::make(&config.fetcher_cache_dir, &config.work_dir) {
-        tracing::warn!("Fetching past the cache '{}': {error}", config.fetcher_cache_dir.display());
+    if let Err(error) = directory.make() {
+        tracing::warn!("Fetching past the cache '{}': {error}", directory.path().display());
         return uris.iter().map(|_| Claim::Bypass).collect();
     }
     // A file without a size has been evicted since it was looked for.

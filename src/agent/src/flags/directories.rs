@@ -20,8 +20,8 @@ stout::flags! {
         /// Hadoop installation directory, for fetching from HDFS. By default,
         /// `HADOOP_HOME` and `PATH` are searched.
         hadoop_home: Option<String>, Implemented;
-        /// Directory of the fetcher cache, which is emptied when the agent starts. A
-        /// separate volume is recommended.
+        /// Directory of the fetcher cache, which agents can share. Each uses a subdirectory
+        /// of its own, and deletes it at its next start. A separate volume is recommended.
         fetcher_cache_dir: String = host.temp("mesos/fetch"), Implemented;
         /// Maximum size of the fetcher cache.
         fetcher_cache_size: Bytes = Bytes::gigabytes(2), Implemented;

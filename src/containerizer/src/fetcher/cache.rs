@@ -108,14 +108,8 @@ impl Drop for Lease {
 }
 
 impl Cache {
-    /// An empty cache; what an earlier agent left in the directory is removed.
+    /// An empty cache. Nobody else may use `directory`.
     pub fn new(directory: &Path, capacity: u64) -> Arc<Cache> {
-        match std::fs::remove_dir_all(directory) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                tracing::warn!("Could not clean fetcher cache directory '{}': {error}", directory.display());
-            }
-            Ok(()) | Err(_) => {}
-        }
         Arc::new(Cache { directory: directory.to_owned(), capacity, state: Mutex::default() })
     }
 

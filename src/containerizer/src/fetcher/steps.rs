@@ -8,6 +8,7 @@ use proto::mesos::slave::ContainerConfig;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::cache::{Cache, Claim};
+use super::own_directory::OwnDirectory;
 use super::{Sizes, interrupted, size, uri};
 use crate::concurrency::blocking::{self, Dependency};
 use crate::concurrency::queues::{self, Job, Queue};
@@ -18,6 +19,7 @@ use crate::{Config, Error, ErrorKind};
 #[derive(Debug)]
 pub struct Fetcher {
     config: Arc<Config>,
+    directory: Arc<OwnDirectory>,
     cache: Arc<Cache>,
     succeeded: AtomicU64,
     failed: AtomicU64,
@@ -36,11 +38,13 @@ fn cancelled() -> Error {
 }
 
 impl Fetcher {
-    /// Empties the cache directory. Blocks.
+    /// Deletes what this agent cached before its restart. Blocks.
     pub fn new(config: &Config) -> Fetcher {
+        let directory = OwnDirectory::new(&config.fetcher_cache_dir, &config.work_dir);
         Fetcher {
             config: Arc::new(config.clone()),
-            cache: Cache::new(&config.fetcher_cache_dir, config.fetcher_cache_size.bytes()),
+            cache: Cache::new(directory.path(), config.fetcher_cache_size.bytes()),
+            directory: Arc::new(directory),
             succeeded: AtomicU64::new(0),
             failed: AtomicU64::new(0),
         }
@@ -121,8 +125,8 @@ impl Fetcher {
             return Ok(uris.iter().map(|_| Claim::Bypass).collect());
         }
         let sizes = unless_cancelled(self.sizes(config)).await??;
-        let (agent, config) = (Arc::clone(&self.config), Arc::clone(config));
-        self.in_cache(move |cache| super::claim(&agent, cache, &config, &sizes))
+        let (directory, config) = (Arc::clone(&self.directory), Arc::clone(config));
+        self.in_cache(move |cache| super::claim(&directory, cache, &config, &sizes))
             .await
     }
 
