@@ -12,7 +12,7 @@ from harness.long import long
 from harness.messages import ranges, resources, scalar
 from harness.own_cluster import OwnCluster
 from harness.preflight import preflight
-from harness.takeover import POSIX, Node
+from harness.takeover import POSIX, Node, content
 from harness.tasks import command_task
 from harness.v1_tasks import dev, group
 from harness.waiting import eventually
@@ -134,6 +134,44 @@ def test_after_a_reboot_only_reservations_and_volumes_count(daemons, tmp_path):
     site.batch.wait(["web", "g1", "g2"])
     site.batch.launch(["afterwards"], "true")
     site.batch.finish(["afterwards"])
+
+
+@pytest.mark.parametrize("whose_master", ["ours", "upstream"])
+def test_an_agent_with_a_volume_keeps_its_id_through_a_reboot_with_less_memory(daemons, tmp_path, whose_master):
+    site = Reconfigured(daemons, tmp_path, whose_master)
+    site.occupy()
+    site.stop_agent()
+    site.agent.reap()
+    (site.agent.work_dir / "meta/boot_id").unlink()
+    (site.agent.work_dir / "meta/boot_id").write_text("00000000-0000-0000-0000-000000000000")
+    listed = site.restart(reconfiguration_policy="equal", resources=LARGE.replace("mem:4096", "mem:4092"))
+    assert (listed["id"], listed["resources"]["mem"]) == (site.agent_id, 4092)
+    site.batch.wait(["web", "g1", "g2"])
+    eventually(lambda: any("persistence" in one.get("disk", {}) for one in site.offer()["resources"]), 60)
+
+    site.batch.start("afterwards", "exec sleep 1000")
+    assert site.restart()["id"] == site.agent_id
+    assert [task["id"] for task in site.mesos.json("task list --state running")] == ["afterwards"]
+
+
+def test_apache_mesos_takes_over_an_agent_that_has_rebooted_with_less_memory(daemons):
+    node = Node(daemons, "ours", resources=LARGE, **POSIX)
+    offer = node.offer()
+    volume = VOLUME | {"allocation_info": {"role": "dev"}, "disk": VOLUME["disk"] | {"persistence": {"id": "data", "principal": "p"}}}
+    node.scheduler.accept([offer], [{"type": "CREATE", "create": {"volumes": [volume]}}], filters={"refuse_seconds": 0.0})
+    eventually(lambda: b"data" in content(node.agent.work_dir / "meta/resources/resources.info"), 30, "the volume is stored")
+
+    def reboot(agent):
+        agent.kill()
+        (agent.work_dir / "meta/boot_id").unlink()
+        (agent.work_dir / "meta/boot_id").write_text("00000000-0000-0000-0000-000000000000")
+
+    node.replace("ours", reboot, resources=LARGE.replace("mem:4096", "mem:4092"))
+    node.run("sleep 1000")
+    node.replace("upstream")
+    assert node.registered() == node.id
+    assert [task["state"] for task in http.get_json(node.master.address, "/tasks")["tasks"]] == ["TASK_RUNNING"]
+    node.scheduler.call("TEARDOWN")
 
 
 def test_offers_are_rescinded_if_the_master_missed_the_restart(own_master, agents, schedulers):

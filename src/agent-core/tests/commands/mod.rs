@@ -73,7 +73,7 @@ impl Script {
         Ok(())
     }
 
-    /// `agent [recover=cleanup] [policy=additive] [hostname=h] [settle=20ms] [launches=1] [hooks] [resource-provider]`
+    /// `agent [recover=cleanup] [policy=additive] [hostname=h] [resources=text] [settle=20ms] [launches=1] [hooks] [resource-provider]`
     fn agent(&mut self, line: &Line<'_>) -> Result<(), String> {
         let mut config: Config = world::config();
         if line.option("recover") == Some("cleanup") {
@@ -84,6 +84,9 @@ impl Script {
         }
         if let Some(hostname) = line.option("hostname") {
             config.info.hostname = hostname.to_owned();
+        }
+        if let Some(text) = line.option("resources") {
+            config.info.resources = resources::Resources::parse(text, "*").map_err(|error| error.to_string())?;
         }
         if let Some(factor) = line.option("backoff") {
             config.registration_backoff_factor = Duration::parse(factor).map_err(|error| error.to_string())?;

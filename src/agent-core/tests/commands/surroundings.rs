@@ -73,6 +73,7 @@ impl Script {
                 m::DrainSlaveMessage { config: mesos::DrainConfig { max_grace_period, mark_gone } }.into()
             }
             "resources" => m::CheckpointResourcesMessage { resources: reserved(line.word(2)?) }.into(),
+            "volume" => m::CheckpointResourcesMessage { resources: volume(line.word(2)?) }.into(),
             other => return Err(format!("the master does not say {other}")),
         };
         match line.option("from") {
@@ -199,6 +200,16 @@ impl Script {
         }
         Ok(())
     }
+}
+
+/// A persistent volume on a dynamically reserved disk.
+fn volume(id: &str) -> Vec<mesos::Resource> {
+    let text = format!(
+        r#"{{"name":"disk","type":"SCALAR","scalar":{{"value":10}},
+            "reservations":[{{"type":"DYNAMIC","role":"db"}}],
+            "disk":{{"persistence":{{"id":"{id}"}},"volume":{{"mode":"RW","container_path":"data"}}}}}}"#
+    );
+    vec![proto::json::from_str(text.as_bytes()).unwrap()]
 }
 
 /// One cpu, dynamically reserved.

@@ -51,7 +51,7 @@ impl Predecessor {
     fn difference(&self, now: &SlaveInfo) -> String {
         let (old, new) = (&self.info.hostname, &now.hostname);
         if old == new {
-            "its resources, attributes, port or domain changed".to_owned()
+            "its port or domain changed".to_owned()
         } else {
             format!("its host name changed from {old} to {new}")
         }

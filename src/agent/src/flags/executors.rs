@@ -68,7 +68,8 @@ stout::flags! {
         /// Configuration changes allowed when the agent restarts: `equal` allows none,
         /// and `additive` allows adding resources, attributes and a fault domain. `safe`
         /// also allows changing or removing resources and attributes, provided that the
-        /// agent's tasks, reservations and volumes still fit.
+        /// agent's tasks, reservations and volumes still fit. After a reboot, an agent with
+        /// persistent volumes accepts what `safe` allows, so that it keeps its ID.
         reconfiguration_policy: String = "equal", Implemented, extension super::extensions::reconfiguration_policy, since Apache(5);
         /// Refuse to start if a checkpoint cannot be opened, or if the reservations are
         /// lost and no task is running. Other damage is logged, and only the contents of

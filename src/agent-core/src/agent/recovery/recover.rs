@@ -69,10 +69,11 @@ impl Agent {
         let mut info = (*self.info).clone();
         info.id = Some(slave.id.to_proto());
         let previous = readings::reconcile(&slave.info, &mut info);
-        match compatibility::check(self.config.reconfiguration_policy, &previous, &info) {
+        let policy = self.policy_for(&slave, rebooted);
+        match compatibility::check(policy, &previous, &info) {
             Ok(()) => {
                 self.requires_agent_update = !compatibility::same(&slave.info, &info);
-                let reconfigured = self.requires_agent_update && self.config.reconfiguration_policy == ReconfigurationPolicy::Safe;
+                let reconfigured = self.requires_agent_update && policy == ReconfigurationPolicy::Safe;
                 if previous != slave.info || reconfigured {
                     // So that Apache Mesos, which reads the flags as this agent does, can take over, too.
                     let write = Write::SlaveInfo { slave: slave.id.clone(), info: Box::new(info.clone()) };
@@ -99,6 +100,16 @@ impl Agent {
             }
             Err(error) => Err(error),
         }
+    }
+
+    /// A refusal after a reboot means a new ID, and frameworks know their volumes by the old one. A new
+    /// kernel is enough to change the detected memory. No task is left that a change could harm, and
+    /// the reservations and volumes are known to fit.
+    fn policy_for(&self, slave: &RecoveredSlave, rebooted: bool) -> ReconfigurationPolicy {
+        // A provider's volumes are stored under the agent's ID, and are not known yet.
+        let has_volumes = !self.checkpointed_resources.persistent_volumes().is_empty()
+            || !slave.resource_providers.resource_providers.is_empty();
+        if rebooted && has_volumes { ReconfigurationPolicy::Safe } else { self.config.reconfiguration_policy }
     }
 
     fn recoverable_containers(&self, rebooted: bool) -> Vec<RecoverableContainer> {
