@@ -17,6 +17,7 @@ mod docker;
 mod executors;
 mod extensions;
 mod garbage;
+pub(crate) mod image_store;
 mod images;
 mod linux;
 mod network;
@@ -124,7 +125,11 @@ impl AgentFlags {
     /// list of supported flags.``, and exit with status 1. Otherwise start logging, log the warnings, and call
     /// [`Plan::new`](crate::plan::Plan::new).
     pub fn load(source: &Source<'_>, host: &Host) -> Result<Outcome<Self>, FlagsError> {
-        flags::run(Self::defaults(host), source)
+        let mut outcome = flags::run(Self::defaults(host), source)?;
+        if let Outcome::Run { flags, .. } = &mut outcome {
+            image_store::choose(flags);
+        }
+        Ok(outcome)
     }
 
     /// Flags that nobody gave, for agents inside other programs; the required `work_dir` is empty.

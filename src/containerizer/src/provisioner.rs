@@ -242,6 +242,20 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// The image store inside a work directory.
+pub fn store_in(work_dir: &Path) -> PathBuf {
+    store_dir::inside(work_dir, "docker")
+}
+
+/// Whether a container of `work_dir` is made of layers in `store`. Blocks.
+pub fn has_containers_of(work_dir: &Path, store: &Path) -> bool {
+    let root = work_dir.join("provisioner");
+    let layers = |id: String| checkpoint::read_message::<ContainerLayers>(&paths::container(&root, &id).join("layers")).ok()?;
+    let mut used = paths::list(&root).into_iter().filter_map(layers).flat_map(|layers| layers.paths).map(PathBuf::from);
+    // A reboot can remove the store, but not the containers' records.
+    store.join("layers").exists() && used.any(|layer| layer.starts_with(store))
+}
+
 /// Blocks.
 fn open_store(mut settings: images::Settings, work_dir: &Path, root: &Path, backend: Backend) -> Result<Store, String> {
     settings.store_dir = store_dir::choose("docker_store_dir", &settings.store_dir, work_dir, "docker");

@@ -34,7 +34,9 @@ stout::flags! {
         /// there, under one name: `busybox` is `hub/library/busybox`. If the mirror's API is
         /// below a path, end the URL with `/v2`. Overrides `--docker_registry`.
         docker_registry_mirror: Option<String>, Implemented, since Own(7);
-        /// Directory in which the Mesos containerizer stores Docker images.
+        /// Directory in which the Mesos containerizer stores Docker images. Without this
+        /// flag, a new store is `store/docker` in `--work_dir`, and the agent uses the
+        /// following default only if that already has images.
         docker_store_dir: String = host.temp("mesos/store/docker"), Implemented;
         /// Docker configuration with registry credentials, as JSON or a JSON file.
         /// Example:

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use stout::flags::{Examined, FlagsError, Outcome};
 
 use super::{CorePlan, Machine, draft};
-use crate::flags::{AgentFlags, Host};
+use crate::flags::{AgentFlags, Host, image_store};
 
 /// The flags of this process. If they cannot be loaded, the errors include those of their plan.
 pub fn flags_of_process() -> Result<Outcome<AgentFlags>, Vec<FlagsError>> {
@@ -31,6 +31,7 @@ pub fn examine(
             (warnings, core) = (draft.warnings, draft.core);
             draft.errors
         });
+    image_store::choose(&mut examined.flags);
     examined.warnings.extend(warnings);
     if examined
         .errors

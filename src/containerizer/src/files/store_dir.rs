@@ -1,4 +1,4 @@
-//! Directories for images and cached downloads. They are below /tmp by default, where any user can make them first and
+//! Directories for images and cached downloads. They can be below /tmp, where any user can make them first and
 //! would then decide what root's containers run.
 
 use std::fs::DirBuilder;
@@ -11,11 +11,16 @@ use nix::errno::Errno;
 
 const MOST_LINKS: usize = 16;
 
+/// The directory `name` of an agent that keeps it in its work directory.
+pub fn inside(work_dir: &Path, name: &str) -> PathBuf {
+    work_dir.join("store").join(name)
+}
+
 /// `wanted`, or `<work_dir>/store/<name>` if another user controls that. `flag` is for the warning.
 pub fn choose(flag: &str, wanted: &Path, work_dir: &Path, name: &str) -> PathBuf {
     match make(wanted, work_dir) {
         Err(error) if guards::is_refusal(&error) => {
-            let instead = work_dir.join("store").join(name);
+            let instead = inside(work_dir, name);
             tracing::warn!(
                 "Using '{}' in place of --{flag}={}: {error}",
                 instead.display(),

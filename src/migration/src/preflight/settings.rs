@@ -175,7 +175,10 @@ impl Settings {
     /// Where an agent keeps its images if it has no `--docker_store_dir`.
     fn default_store(&self) -> PathBuf {
         let temporary = self.environment.get("TMPDIR");
-        Path::new(temporary.map_or("/tmp", String::as_str)).join("mesos/store/docker")
+        let old = Path::new(temporary.map_or("/tmp", String::as_str)).join("mesos/store/docker");
+        let new = self.flag("work_dir");
+        let new = new.map(|work_dir| containerizer::provisioner::store_in(work_dir.as_ref()));
+        new.filter(|store| disks::has_images(store)).unwrap_or(old)
     }
 
     /// The values by flag or variable, in a form that can be compared.
