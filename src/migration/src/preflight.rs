@@ -18,6 +18,7 @@ mod checkpoints;
 mod disks;
 mod executors;
 mod extensions;
+mod fetcher;
 mod flags;
 mod forks;
 mod guard_notes;

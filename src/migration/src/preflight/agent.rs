@@ -14,7 +14,7 @@ use stout::Release;
 
 use super::executors::Executors;
 use super::{
-    Report, disks, extensions, flags, forks, guard_notes, linked_work_dir, mounts, peers,
+    Report, disks, extensions, fetcher, flags, forks, guard_notes, linked_work_dir, mounts, peers,
     required_mounts, rollback, tasks, tls, upgrade, volumes,
 };
 use crate::migrate::build::{self, Build};
@@ -91,6 +91,10 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     match rollback_to {
         None => check_effects(&flags, containers, &build, report),
         Some(target) => disks::check_rollback(&argv, &flags, containers, target, report),
+    }
+
+    if let Some(config) = containers.filter(|_| rollback_to.is_none()) {
+        fetcher::check(config, answered.map(|address| (address, &build)), report).await;
     }
 
     let work_dir = &flags.directories.work_dir;

@@ -54,7 +54,7 @@ pub fn check(flags: &AgentFlags, agent: &Config, report: &Report) {
     }
 }
 
-fn name(id: &str, config: &ContainerConfig) -> String {
+pub(super) fn name(id: &str, config: &ContainerConfig) -> String {
     match (&config.task_info, &config.executor_info) {
         (Some(task), _) => format!("task '{}'", task.task_id.value),
         (None, Some(executor)) if !id.contains('.') => {
@@ -64,7 +64,7 @@ fn name(id: &str, config: &ContainerConfig) -> String {
     }
 }
 
-fn list(names: &BTreeSet<String>) -> String {
+pub(super) fn list(names: &BTreeSet<String>) -> String {
     let first: Vec<&str> = names.iter().take(MOST_NAMED).map(String::as_str).collect();
     match names.len() - first.len() {
         0 => first.join(", "),

@@ -1,0 +1,77 @@
+"""A task that fetches its initial data at each launch keeps what it has written to its volume."""
+
+import pathlib
+
+import pytest
+
+from harness import cgroups, guarded
+from harness.batch import Json
+from harness.linux_agent import LinuxAgent
+from harness.persistent_volumes import agent_with_volumes, directory_of, volume
+from harness.preflight import preflight
+from harness.tasks import command_task
+from suites.containers.support.volume_tasks import DEFAULTS, ISOLATORS, launch_group, rows, text
+
+REASON = cgroups.why_not()
+pytestmark = [
+    pytest.mark.ours_only("1.11.0 overwrites a volume's files"),
+    pytest.mark.skipif(bool(REASON), reason=str(REASON)),
+]
+
+
+def seed(site: LinuxAgent, path: str) -> list[Json]:
+    archive = pathlib.Path(site.agent.directory, "seed.tar")
+    archive.write_bytes(guarded.archive({f"{path}/rows": b"initial\n"}))
+    return [{"value": str(archive)}]
+
+
+@pytest.mark.parametrize("flags", ISOLATORS)
+def test_an_archive_seeds_a_volume_once(flags: Json) -> None:
+    with agent_with_volumes(**flags) as site:
+        for path in ("data", "db/data", "data"):
+            more = {"user": "nobody", "uris": seed(site, path)}
+            name = site.launch(f"echo row >>{path}/rows", resources=(volume(path=path),), **more)
+            site.reaches(name, "TASK_FINISHED")
+        assert rows(site) == ["initial", "row", "row", "row"]
+        assert "Not fetching 'data/rows', because a volume" in text(site, name)
+
+
+@pytest.mark.parametrize(
+    "isolation", [DEFAULTS["isolation"], "filesystem/linux", "filesystem/linux,volume/sandbox_path"]
+)
+def test_a_task_in_a_group_keeps_its_rows(isolation: str) -> None:
+    with agent_with_volumes(isolation=isolation) as site:
+        (directory_of(site) / "rows").write_text("old\n")
+        command = {"value": "echo row >>db/data/rows", "uris": seed(site, "db/data")}
+
+        def member(offer: Json) -> Json:
+            task: Json = command_task("db", offer, command)
+            return task | {"resources": [*task["resources"], volume(path="db/data")]}
+
+        launch_group(site, "pod", member)
+        site.reaches("db", "TASK_FINISHED")
+        assert rows(site) == ["old", "row"]
+
+
+def test_a_host_directory_in_the_sandbox_keeps_its_rows(tmp_path: pathlib.Path) -> None:
+    (tmp_path / "rows").write_text("old\n")
+    volumes = [{"mode": "RW", "container_path": "data", "host_path": str(tmp_path)}]
+    with agent_with_volumes() as site:
+        container = {"type": "MESOS", "volumes": volumes}
+        site.run("echo row >>data/rows", container, uris=seed(site, "data"))
+    assert (tmp_path / "rows").read_text() == "old\nrow\n"
+
+
+def test_preflight_names_the_tasks_with_a_volume_and_an_archive() -> None:
+    with agent_with_volumes(**DEFAULTS) as site:
+        uris = seed(site, "data")
+        both = site.launch("sleep 1000", resources=(volume("a"),), uris=uris)
+        others = [site.launch("sleep 1000", resources=(volume("b"),))]
+        others += [site.launch("sleep 1000", uris=uris)]
+        site.batch.wait([both, *others], ["TASK_RUNNING"])
+
+        # Nothing then tells which release has started the tasks.
+        site.agent.kill()
+        warnings = preflight("agent", *site.agent.arguments(), status=0)["warning"]
+        (warning,) = [line for line in warnings if "a fetched archive" in line]
+        assert f"at the next launch of task '{both}': " in warning

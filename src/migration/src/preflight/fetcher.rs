@@ -1,0 +1,94 @@
+//! What the fetcher does differently from that of Apache Mesos and of our releases before 0.11.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use cli::mesos::output::escaped;
+use containerizer::{Config, checkpoint, paths};
+use daemon::forks::Daemon;
+use proto::mesos::command_info::Uri;
+use proto::mesos::slave::ContainerConfig;
+use stout::Version;
+
+use super::mounts::quote;
+use super::{Report, guard_notes, peers};
+use crate::migrate::build::{self, Build};
+
+/// The first release whose archives keep the files of volumes.
+const FIRST_THAT_KEEPS: (u32, u32) = (0, 11);
+
+/// `running` is the address of the agent that runs, and its build.
+pub async fn check(agent: &Config, running: Option<(&str, &Build)>, report: &Report) {
+    check_old_cache(&agent.fetcher_cache_dir, report);
+
+    let names = containers_with_archives(&agent.runtime_dir);
+    if !names.is_empty() && !keeps_files(running).await {
+        report.warn(escaped(&format!(
+            "at the next launch of {}: a fetched archive no longer replaces the files of a \
+             persistent volume. If an archive updates files there, let the command copy them",
+            guard_notes::list(&names)
+        )));
+    }
+}
+
+async fn keeps_files(running: Option<(&str, &Build)>) -> bool {
+    let Some((address, Build::Ours { .. })) = running else {
+        return false;
+    };
+    let release = peers::ask(build::release(peers::server(Daemon::Agent, address))).await;
+    let release = release
+        .flatten()
+        .and_then(|text| Version::parse(&text).ok());
+    release.is_some_and(|release| (release.major, release.minor) >= FIRST_THAT_KEEPS)
+}
+
+/// The Mesos containers that have a persistent volume, and have unpacked an archive.
+fn containers_with_archives(runtime_dir: &Path) -> BTreeSet<String> {
+    let name = |id: String| {
+        let path = paths::container(runtime_dir, &id).join(paths::CONFIG);
+        let config: ContainerConfig = checkpoint::read_message(&path).ok()??;
+
+        let mut disks = config.resources.iter().filter_map(|one| one.disk.as_ref());
+        let is_affected = disks.any(|disk| disk.persistence.is_some())
+            && config.command_info.uris.iter().any(is_unpacked);
+        is_affected.then(|| guard_notes::name(&id, &config))
+    };
+    let ids = paths::list(runtime_dir).into_iter();
+    ids.filter_map(name).collect()
+}
+
+fn is_unpacked(uri: &Uri) -> bool {
+    let mut names = uri.output_file.iter().chain([&uri.value]);
+    uri.extract() && !uri.executable() && names.any(|name| launch::fetcher::is_archive(name))
+}
+
+/// Earlier agents have their files in the directory itself, or in a directory for each user.
+fn check_old_cache(cache_dir: &Path, report: &Report) {
+    let entries = |directory: &Path| -> Vec<PathBuf> {
+        let entries = directory.read_dir().into_iter().flatten().flatten();
+        entries.map(|entry| entry.path()).collect()
+    };
+    let top = entries(cache_dir);
+    let is_of_user = |path: &&PathBuf| !name_of(path).starts_with("agent-");
+    let below = top.iter().filter(is_of_user).flat_map(|one| entries(one));
+
+    let mut all = below.chain(top.iter().cloned());
+    if let Some(file) = all.find(|path| is_cached_file(name_of(path))) {
+        report.warn(format!(
+            "this agent neither uses nor deletes the files that earlier agents have cached, such \
+             as {}: delete them when no such agent runs on this machine",
+            quote(&file)
+        ));
+    }
+}
+
+fn name_of(path: &Path) -> &str {
+    let name = path.file_name().and_then(|name| name.to_str());
+    name.unwrap_or_default()
+}
+
+/// Such as `c12-app.tar`.
+fn is_cached_file(name: &str) -> bool {
+    let parts = name.strip_prefix('c').and_then(|rest| rest.split_once('-'));
+    parts.is_some_and(|(serial, _)| serial.parse::<u64>().is_ok())
+}
