@@ -7,7 +7,7 @@ from harness import messages
 from harness.guarded import sandbox_path, with_volumes
 from harness.images import AUTH
 from harness.scripted_registry import Registry, container
-from harness.secret_tasks import built_in, environment, reference
+from harness.secret_tasks import environment, file_resolver, reference
 from harness.tasks import command_task
 from harness.v1_tasks import MULTI, NO_FILTER
 from harness.waiting import eventually
@@ -20,6 +20,7 @@ from .machine import RECORDED_PIDS, Machine
 REGISTRY_PORT = 5075
 IMAGE = f"127.0.0.1:{REGISTRY_PORT}/private"
 SECRETS = {"password": "hunter2", "pull": json.dumps({"auths": {f"127.0.0.1:{REGISTRY_PORT}": {"auth": AUTH}}})}
+RESOLVER: dict[str, Any] = file_resolver(AGENT / "secrets")
 FLAGS: dict[str, dict[str, Any]] = {
     "master": dict(containers.FLAGS["master"], port=5070),
     "agent": {
@@ -33,7 +34,7 @@ FLAGS: dict[str, dict[str, Any]] = {
         "docker_store_dir": AGENT / "store",
         "csi_plugin_config_dir": AGENT / "plugins",
         "volume_gid_range": "[70000-70009]",
-        **built_in("secret_resolver", "mesos_FileSecretResolver", directory=AGENT / "secrets"),
+        **RESOLVER,
     },
 }
 SHARED: dict[str, Any] = dict(volume("shared"), shared={})
@@ -73,7 +74,8 @@ def configure(machine: Machine) -> None:
 
 
 def start_agent(machine: Machine, **more: Any) -> Any:
-    return machine.agent("agent", cgroups_root=ROOT, **more)
+    # The flags of older samples lack `per_role`, which an operator adds before the upgrade.
+    return machine.agent("agent", cgroups_root=ROOT, **RESOLVER, **more)
 
 
 def make(machine: Machine) -> dict[str, Any]:

@@ -63,5 +63,5 @@ def leaks(site: LinuxAgent, value: str) -> list[str]:
     return [place for place, content in places.items() if value.encode() in content or base64.b64encode(value.encode()) in content]
 
 
-def file_resolver(directory: pathlib.Path, **more: Any) -> dict[str, str]:
-    return built_in("secret_resolver", "mesos_FileSecretResolver", directory=directory, **more)
+def file_resolver(directory: pathlib.Path, per_role: str = "false") -> dict[str, str]:
+    return built_in("secret_resolver", "mesos_FileSecretResolver", directory=directory, per_role=per_role)

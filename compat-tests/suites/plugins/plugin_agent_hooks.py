@@ -215,7 +215,7 @@ def resolver(tmp_path):
     """A built-in resolver that knows the secret `db`."""
     (tmp_path / "secrets").mkdir()
     (tmp_path / "secrets/db").write_text(SECRET)
-    return library(RESOLVER, directory=tmp_path / "secrets")
+    return library(RESOLVER, directory=tmp_path / "secrets", per_role="false")
 
 
 def assert_sees_only_references(plugin, methods):

@@ -24,8 +24,8 @@ from harness.waiting import eventually
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("Apache Mesos has no secret resolver module")]
 
 
-def from_vault(address, token_file, **more):
-    return built_in("secret_resolver", "mesos_VaultSecretResolver", address=address, token_file=token_file, **more)
+def from_vault(address, token_file, per_role="false", **more):
+    return built_in("secret_resolver", "mesos_VaultSecretResolver", address=address, token_file=token_file, per_role=per_role, **more)
 
 
 @pytest.fixture(scope="module")

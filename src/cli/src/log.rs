@@ -38,7 +38,7 @@ pub fn main() -> i32 {
         "initialize" => load(&arguments).and_then(|flags| initialize::run(&flags)),
         "read" => load(&arguments).and_then(|flags| read::run(&flags)),
         "replica" => load(&arguments).and_then(|flags| replica::run(&flags)),
-        _ => Err(format!("Cannot find command '{command}'\n\n{USAGE}")),
+        _ => Err(format!("Cannot find command '{}'\n\n{USAGE}", stout::secrets::uri(&command))),
     };
     match result {
         Ok(()) => 0,

@@ -16,6 +16,7 @@ mod completion;
 mod files;
 mod manual;
 pub mod output;
+mod passwords;
 mod programs;
 mod run;
 pub mod settings;
@@ -52,7 +53,7 @@ pub fn main() -> ExitCode {
 fn exit_code(result: Result<u8, Failure>) -> ExitCode {
     ExitCode::from(result.unwrap_or_else(|failure| {
         if failure.kind != Kind::OutputClosed {
-            output::note(&format!("Error: {failure}"));
+            output::note(&format!("Error: {}", passwords::hidden_in(&failure)));
         }
         failure.kind as u8
     }))
@@ -71,7 +72,7 @@ fn run(arguments: &[OsString]) -> Result<u8, Failure> {
         Ok(parsed) => parsed,
         Err(mut usage) => {
             suggestions::add_tip(&mut usage, words);
-            usage.print()?;
+            passwords::print_usage(&usage)?;
             if usage.kind() == ErrorKind::DisplayVersion {
                 logging::version::name_build();
             }

@@ -150,7 +150,7 @@ fn environment(config: &Config, info: &FetcherInfo, volumes: &str) -> BTreeMap<S
 pub fn interrupted(container: &ContainerConfig) -> String {
     const NAMED: usize = 5;
     let uris = &container.command_info.uris;
-    let mut names: Vec<String> = uris.iter().take(NAMED).map(|uri| format!("'{}'", cause::redacted(&uri.value))).collect();
+    let mut names: Vec<String> = uris.iter().take(NAMED).map(|uri| format!("'{}'", stout::secrets::uri(&uri.value))).collect();
     names.extend((uris.len() > NAMED).then(|| "...".to_owned()));
     format!("Container is being destroyed during fetching of {}", names.join(", "))
 }

@@ -90,5 +90,5 @@ pub use isolators::volume_csi::PluginVolumes;
 pub use isolators::volume_groups::VolumeGroupSettings;
 pub use launch::secrets::value as secret_value;
 pub use recovery::{Kind, Recoverable};
-pub use secrets::{FileResolver, SecretResolver, VaultResolver};
+pub use secrets::{FileResolver, SecretResolver, VaultResolver, check_docker_volumes, docker_variables};
 pub use steps::guard_notes::notes as guard_notes;

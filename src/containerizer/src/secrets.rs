@@ -7,6 +7,7 @@
 //! Upstream: `include/mesos/secret/resolver.hpp`, `src/secret/resolver.cpp`.
 
 mod files;
+pub(crate) mod for_docker;
 pub(crate) mod launch_record;
 mod plugin;
 mod vault;
@@ -23,6 +24,7 @@ use resources::Resources;
 use crate::concurrency::queues;
 use crate::{Config, ContainerId};
 pub use files::FileResolver;
+pub use for_docker::{check_docker_volumes, docker_variables};
 pub use vault::VaultResolver;
 
 /// The largest value of a secret, in bytes.
@@ -96,6 +98,14 @@ impl Requester<'_> {
             components(name.strip_prefix('/').unwrap_or(name))?,
         ))
     }
+}
+
+/// There is no default: `false` opens every secret to every role, and `true` renames them all.
+fn stated_per_role(parameter: Option<bool>) -> Result<bool, String> {
+    const MISSING: &str = "The parameter 'per_role' is missing. With 'false', every role can read \
+        every secret, as before this parameter was required. With 'true', NAME is resolved as \
+        ROLE/NAME, so move the secrets first";
+    parameter.ok_or_else(|| MISSING.to_owned())
 }
 
 fn components(path: &str) -> Result<Vec<&str>, Error> {
@@ -207,38 +217,6 @@ pub(crate) fn check_variables(command: &CommandInfo) -> Result<(), String> {
                 "Failed to set the secret variable '{name}': {error}"
             ));
         }
-    }
-    Ok(())
-}
-
-/// Adds the secret variables of a Docker container to the environment of its executor. Does nothing without a resolver.
-pub(crate) async fn resolve_for_docker(
-    agent: &Config,
-    id: &ContainerId,
-    config: &ContainerConfig,
-    environment: &mut BTreeMap<String, String>,
-) -> Result<(), String> {
-    let Some(resolved) = resolve(agent, id, config, true).await? else {
-        return Ok(());
-    };
-    check_variables(&resolved.command_info)?;
-    let variables = launch::secrets::variables(&resolved.command_info);
-    if let Some((name, _)) = variables
-        .iter()
-        .find(|(name, value)| !docker::can_hide(name, value))
-    {
-        return Err(format!(
-            "The secret variable '{name}' would be visible in the arguments of 'docker run': it does not fit on a line of an \
-             --env-file, or is a proxy setting without credentials. Give it a name that ends in _SECRET"
-        ));
-    }
-    if config.task_info.is_none() {
-        environment.extend(variables);
-    } else if !variables.is_empty() {
-        environment.insert(
-            launch::secrets::TASK_SECRETS.to_owned(),
-            launch::secrets::encode(variables),
-        );
     }
     Ok(())
 }

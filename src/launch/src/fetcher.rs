@@ -12,6 +12,7 @@ mod cache;
 mod download;
 mod libarchive;
 mod locale;
+mod passwords;
 mod piped;
 mod uri;
 
@@ -88,9 +89,10 @@ pub fn main(arguments: &[String]) -> i32 {
 
 fn run(environment: &BTreeMap<String, String>) -> Result<(), String> {
     let text = environment.get("MESOS_FETCHER_INFO").ok_or("Missing MESOS_FETCHER_INFO environment variable")?;
-    info!("Fetcher Info: {text}");
     let mut info: FetcherInfo =
         proto::json::from_str(text.as_bytes()).map_err(|error| format!("Failed to parse FetcherInfo: {error}"))?;
+    log::set_redaction(passwords::redaction(&info));
+    info!("Fetcher Info: {}", passwords::shown(&info));
     if info.sandbox_directory.is_empty() {
         return Err("Missing sandbox directory".to_owned());
     }

@@ -20,6 +20,7 @@ pub mod capability;
 pub mod cgroup;
 pub mod cni;
 pub mod container;
+pub mod curl;
 pub mod durable;
 pub mod entry;
 pub mod environment;

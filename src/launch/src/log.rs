@@ -4,8 +4,11 @@
 //! Upstream: glog, as `src/logging/logging.cpp` sets it up.
 
 use std::fmt::Arguments;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
+
+use stout::secrets::Redaction;
 
 /// How bad it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +22,18 @@ pub enum Severity {
 }
 
 static LOWEST: AtomicU8 = AtomicU8::new(0);
+static REDACTION: OnceLock<Redaction> = OnceLock::new();
+
+/// Removes these secrets from all later lines. A program sets them once, at its start.
+pub fn set_redaction(redaction: Redaction) {
+    REDACTION.get_or_init(|| redaction);
+}
+
+/// Writes text without a prefix, such as the error output of another program.
+pub fn relay(text: &str) {
+    let shown = REDACTION.get().map_or_else(|| text.to_owned(), |redaction| redaction.apply(text));
+    guards::sandbox_writer::print(shown);
+}
 
 /// Drops lines below `severity`; with `None` nothing is logged.
 pub fn set_lowest(severity: Option<Severity>) {
@@ -30,8 +45,7 @@ pub fn write(severity: Severity, file: &str, line: u32, text: Arguments<'_>) {
     if (severity as u8) < LOWEST.load(Ordering::Relaxed) {
         return;
     }
-    let line = format_line(severity, file, line, SystemTime::now(), text);
-    guards::sandbox_writer::print(line);
+    relay(&format_line(severity, file, line, SystemTime::now(), text));
 }
 
 fn format_line(severity: Severity, file: &str, line: u32, now: SystemTime, text: Arguments<'_>) -> String {

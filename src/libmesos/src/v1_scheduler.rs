@@ -120,6 +120,7 @@ pub extern "system" fn Java_org_apache_mesos_v1_scheduler_V1Mesos_initialize<'a>
         let program = program().map_err(|error| Failure::state(error.to_string()))?;
         let detector = program.runtime.block_on(detector::parse(&master));
         let detector = detector.map_err(|error| {
+            let master = stout::secrets::address(&master);
             Failure::argument(format!("Failed to create a master detector for '{master}': {error}"))
         })?;
         let credential = credential.as_ref().map(reinterpret);

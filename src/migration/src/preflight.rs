@@ -16,6 +16,7 @@ mod access_files;
 mod agent;
 mod checkpoints;
 mod disks;
+mod docker_secrets;
 mod executors;
 mod extensions;
 mod flags;
@@ -84,7 +85,7 @@ const NOT_CHECKED: &str = "not checked: ";
 struct Report {
     problems: Vec<String>,
     /// What none of its texts may show.
-    secrets: Vec<String>,
+    secrets: secrets::Redaction,
     /// With `-o json`, the lines so far with their kinds. Otherwise they are printed at once.
     json: Option<RefCell<Vec<(String, String)>>>,
     ending_tasks: Vec<tasks::Ending>,
@@ -117,9 +118,7 @@ impl Report {
     }
 
     fn line(&self, kind: &str, text: &str) {
-        let shown = self.secrets.iter().fold(text.to_owned(), |text, secret| {
-            text.replace(secret, secrets::HIDDEN)
-        });
+        let shown = self.secrets.apply(text);
         match &self.json {
             Some(lines) => {
                 let line = (kind.trim_end().to_owned(), secrets::hide(&shown));
@@ -202,7 +201,7 @@ pub fn main() -> ExitCode {
     let mut argv = vec![format!("mesos-{what}")];
     argv.extend(arguments.into_iter().skip(2));
     let mut report = Report {
-        secrets: secrets::values(&argv, &flags::environment()),
+        secrets: secrets::redaction(&argv, &flags::environment()),
         json: is_json.then(RefCell::default),
         ..Report::default()
     };

@@ -1,4 +1,19 @@
-//! What must not be shown of flags: passwords in URLs, and values that are secrets themselves.
+//! What must not be shown: passwords in URLs, and values of flags that are secrets themselves.
+//!
+//! | text | function |
+//! |---|---|
+//! | where the masters are: `zk://...` or `host:port`, also mistyped | [`address`] |
+//! | a task's URI, whose query can be a signature | [`uri`] |
+//! | the value of a flag | [`shown`] |
+//! | a message that may quote known URLs, or parts of them | [`Redaction`] |
+//! | a message with unknown URLs | [`hide`] |
+//!
+//! People do not escape the `/`, `?` or `@` in their passwords, so a URL cannot be parsed first.
+//! If a part may or may not belong to a password, it is hidden.
+
+use std::fmt;
+use std::net::Ipv6Addr;
+use std::ops::Range;
 
 /// These name a file with secrets, or hold them.
 pub const FLAGS: [&str; 6] = [
@@ -13,33 +28,188 @@ pub const FLAGS: [&str; 6] = [
 /// What stands for a secret.
 pub const HIDDEN: &str = "***";
 
-/// A text without the `user:password` of its URLs.
-pub fn hide(text: &str) -> String {
-    let mut shown = String::new();
-    let mut rest = text;
-    while let Some(start) = rest.find("://") {
-        let (before, url) = rest.split_at(start + "://".len());
-        shown.push_str(before);
-        let end = url
-            .find(|letter: char| letter.is_whitespace() || "'\"".contains(letter))
-            .unwrap_or(url.len());
-        let identity = login_length(&url[..end]).unwrap_or(0);
-        if identity > 0 {
-            shown.push_str(HIDDEN);
-        }
-        rest = &url[identity..];
+/// A shorter end of a query says nothing about a signature, and would match harmless paths.
+const SHORTEST_FILE_NAME: usize = 6;
+
+/// The length of the `scheme://` at the start, or 0.
+fn scheme_length(url: &str) -> usize {
+    match url.split_once("://") {
+        Some((scheme, _)) if !scheme.contains([':', '@']) => scheme.len() + "://".len(),
+        _ => 0,
     }
-    shown + rest
 }
 
-/// How much of a URL after its `://` may be a login. People do not escape the `/`, `?` or `@` in
-/// their passwords, so that is all before the last `@`, unless no password can be there.
-pub fn login_length(rest: &str) -> Option<usize> {
-    let (login, _) = rest.rsplit_once('@')?;
-    // As in `host/@scope/package`.
-    let is_in_path = login.ends_with('/') && !login.contains([':', '@']);
+/// Where a `user:password` may be: between the scheme and the last `@`.
+fn login(url: &str) -> Option<Range<usize>> {
+    let (scheme, rest) = url.split_at(scheme_length(url));
+    let (login, server) = rest.rsplit_once('@')?;
+    let is_login = if scheme.is_empty() {
+        is_mistyped_login(login, server)
+    } else {
+        !login.is_empty() && !ends_in_path(scheme, login)
+    };
+    is_login.then(|| scheme.len()..scheme.len() + login.len())
+}
 
-    (!is_in_path && !login.starts_with('/')).then_some(login.len())
+/// Without a scheme, an `@` also occurs in PIDs, lists of PIDs, paths and the digests of images.
+fn is_mistyped_login(login: &str, server: &str) -> bool {
+    let is_pid_list = login.starts_with("master@") && login.ends_with("master");
+    let is_path = login.starts_with('/') && !login.starts_with("//");
+    login.contains(':') && !is_pid_list && !is_path && !server.starts_with("sha256:")
+}
+
+/// Whether the text between the scheme and the last `@` is a server and the start of a path.
+fn ends_in_path(scheme: &str, text: &str) -> bool {
+    let Some((server, path)) = text.find(['/', '?']).map(|end| text.split_at(end)) else {
+        return false;
+    };
+    if server.contains('@') || path.contains(':') {
+        return false;
+    }
+
+    // As in `/@scope/package`.
+    let is_scope = path.ends_with('/');
+    let is_ipv6_host = server.starts_with('[') && server.ends_with(']');
+    match server.rsplit_once(':').filter(|_| !is_ipv6_host) {
+        // The port could be the start of a password.
+        Some((_, port)) => is_scope && scheme.starts_with("http") && port.parse::<u16>().is_ok(),
+        None => is_scope || server.is_empty() || server.contains(['.', '[']),
+    }
+}
+
+/// Where the query starts, after its `?`. A local file has none.
+fn query(uri: &str) -> Option<usize> {
+    let (before, query) = uri.split_once('?')?;
+    let is_remote = before.contains(':') && !uri.starts_with('/') && !uri.starts_with("file://");
+    (is_remote && !query.is_empty()).then_some(before.len() + 1)
+}
+
+fn without_login(url: &str) -> String {
+    let mut shown = url.to_owned();
+    if let Some(login) = login(url) {
+        shown.replace_range(login, HIDDEN);
+    }
+    shown
+}
+
+/// Where a password starts if the `@` after it is missing: at the first port that is no number.
+fn odd_port(address: &str) -> Option<usize> {
+    let mut start = scheme_length(address);
+    for server in address[start..].split('/').next()?.split([',', ';', ' ']) {
+        if let Some((host, port)) = server.split_once(':')
+            && !port.trim().bytes().all(|byte| byte.is_ascii_digit())
+            && !is_ipv6(server.trim().trim_start_matches("master@"))
+        {
+            return Some(start + host.len() + 1);
+        }
+        start += server.len() + 1;
+    }
+    None
+}
+
+fn is_ipv6(server: &str) -> bool {
+    let host = server.rsplit_once(':').map_or(server, |(host, _)| host);
+    let without_zone = host.split('%').next().unwrap_or(host);
+    server.starts_with('[') || without_zone.parse::<Ipv6Addr>().is_ok()
+}
+
+/// The address of masters or of ZooKeeper without its login, however it is mistyped.
+pub fn address(given: &str) -> String {
+    match odd_port(given).filter(|_| login(given).is_none()) {
+        Some(start) => format!("{}{HIDDEN}", &given[..start]),
+        None => without_login(given),
+    }
+}
+
+/// A URI without its login and its query.
+pub fn uri(given: &str) -> String {
+    match (login(given), query(given)) {
+        (None, _) if scheme_length(given) > 0 && odd_port(given).is_some() => address(given),
+        // The `@` is in a password or in a query, so either side of it can be secret.
+        (Some(login), Some(query)) if query <= login.end => {
+            format!("{}{HIDDEN}", &given[..login.start])
+        }
+        (_, Some(query)) => format!("{}{HIDDEN}", without_login(&given[..query])),
+        (_, None) => without_login(given),
+    }
+}
+
+/// A text without the `user:password` of its URLs. A URL ends at a blank or a quote, so prefer a
+/// [`Redaction`] if the URLs are known.
+pub fn hide(text: &str) -> String {
+    let is_end = |letter: char| letter.is_whitespace() || "'\"".contains(letter);
+    let hide_word = |word: &str| {
+        let Some(end) = word.find("://") else {
+            return word.to_owned();
+        };
+        let before = word[..end].trim_end_matches(|letter: char| letter.is_ascii_alphanumeric());
+        format!("{before}{}", without_login(&word[before.len()..]))
+    };
+    text.split_inclusive(is_end).map(hide_word).collect()
+}
+
+/// Removes the logins and queries of known URLs from messages, also from those of other programs.
+#[derive(Clone, Default)]
+pub struct Redaction {
+    /// Each secret text and its replacement. The longest is first, because one may contain another.
+    replacements: Vec<(String, String)>,
+}
+
+/// Never shows the secrets.
+impl fmt::Debug for Redaction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Redaction").finish_non_exhaustive()
+    }
+}
+
+impl Redaction {
+    /// Texts without a login or a query are skipped.
+    pub fn of(urls: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        let mut redaction = Self::default();
+        for url in urls {
+            redaction.add_url(url.as_ref().trim());
+        }
+        redaction
+    }
+
+    /// Also replaces `secret` by `shown`.
+    pub fn add(&mut self, secret: &str, shown: &str) {
+        if secret != shown && !secret.is_empty() {
+            let is_longer = |(other, _): &(String, String)| other.len() >= secret.len();
+            let place = self.replacements.partition_point(is_longer);
+            let replacement = (secret.to_owned(), shown.to_owned());
+            self.replacements.insert(place, replacement);
+        }
+    }
+
+    fn add_url(&mut self, url: &str) {
+        self.add(url, &uri(url));
+        if let Some(login) = login(url).map(|range| &url[range]) {
+            // Hadoop quotes the authority without the path.
+            self.add(&format!("{login}@"), &format!("{HIDDEN}@"));
+            // A parser takes a password's first slash for the start of the path.
+            let start = login.split('/').next().unwrap_or(login);
+            if scheme_length(url) > 0 && start.contains(':') && !start.ends_with(':') {
+                self.add(start, HIDDEN);
+            }
+        }
+        if let Some(query) = query(url).map(|start| &url[start..]) {
+            // A downloaded file is named after all that follows the last slash.
+            self.add(&format!("?{query}"), &format!("?{HIDDEN}"));
+            if let Some((_, name)) = query.rsplit_once('/')
+                && name.len() >= SHORTEST_FILE_NAME
+            {
+                self.add(&format!("/{name}"), &format!("/{HIDDEN}"));
+            }
+        }
+    }
+
+    /// The message as people may see it.
+    pub fn apply(&self, message: &str) -> String {
+        let replace =
+            |text: String, (secret, shown): &(String, String)| text.replace(secret, shown);
+        self.replacements.iter().fold(message.to_owned(), replace)
+    }
 }
 
 /// The path of a file with secrets, unless somebody gave the content in its place.
@@ -52,41 +222,13 @@ pub fn path(given: &str) -> &str {
 
 /// The value of a flag as people may see it.
 pub fn shown(flag: &str, value: &str) -> String {
-    match value.rsplit_once('@') {
+    match flag {
         _ if FLAGS.contains(&flag) => path(value).to_owned(),
-        Some((_, servers)) if value.trim_start().starts_with("zk://") => {
-            format!("zk://{HIDDEN}@{servers}")
-        }
+        "master" | "zk" | "servers" => address(value),
+        _ if value.trim_start().starts_with("zk://") => address(value),
         _ => hide(value),
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn secrets_are_hidden_and_their_places_are_not() {
-        for (flag, value, expected) in [
-            (
-                "zk",
-                "zk://mesos:it's @ secret@h1:2181,h2:2181/m",
-                "zk://***@h1:2181,h2:2181/m",
-            ),
-            ("zk", "zk://h1:2181/m", "zk://h1:2181/m"),
-            (
-                "docker_registry",
-                "https://me:12/s@e@h/a",
-                "https://***@h/a",
-            ),
-            ("docker_registry", "file:///a@b", "file:///a@b"),
-            ("docker_registry", "https://to/ken@h", "https://***@h"),
-            ("docker_config", r#"{"auths":{}}"#, "***"),
-            ("credential", "ops secret", "***"),
-            ("credential", "/my files/credential", "/my files/credential"),
-            ("credential", "credential.json", "credential.json"),
-        ] {
-            assert_eq!(shown(flag, value), expected);
-        }
-    }
-}
+mod tests;

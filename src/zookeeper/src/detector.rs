@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use libprocess::Upid;
 use proto::mesos::MasterInfo;
+use stout::secrets;
 use tokio::sync::watch;
 
 use crate::group::{Group, GroupError};
 use crate::leader::{Election, Step};
 use crate::membership::Membership;
 use crate::payload;
-use crate::url::{Url, UrlError};
+use crate::url::{Url, UrlError, scheme_hint};
 
 /// Why it is not known who leads; the texts are upstream's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -21,7 +22,7 @@ pub enum DetectorError {
     #[error(transparent)]
     Url(#[from] UrlError),
     /// Neither a URL nor an address.
-    #[error("Failed to parse '{0}'")]
+    #[error("Failed to parse '{0}'{hint}", hint = scheme_hint(.0))]
     Parse(String),
     /// ZooKeeper refuses to say, or what it says makes no sense.
     #[error("{0}")]
@@ -61,7 +62,7 @@ impl MasterDetector {
         let content;
         let text = match text.strip_prefix("file://") {
             Some(path) => {
-                content = stout::text::of_file(std::fs::read(path)).map_err(|_| UrlError::File(path.to_owned()))?;
+                content = stout::text::of_file(std::fs::read(path)).map_err(|_| UrlError::File(secrets::address(path)))?;
                 content.trim()
             }
             None => text,
@@ -72,9 +73,9 @@ impl MasterDetector {
         }
         let address = text.strip_prefix("master@").unwrap_or(text);
         let pid = format!("master@{address}");
-        let pid = Upid::resolve(&pid).await.map_err(|_| DetectorError::Parse(text.to_owned()))?;
+        let pid = Upid::resolve(&pid).await.map_err(|_| DetectorError::Parse(secrets::address(text)))?;
         if pid.address.port == 0 || pid.address.ip.is_unspecified() {
-            return Err(DetectorError::Parse(text.to_owned()));
+            return Err(DetectorError::Parse(secrets::address(text)));
         }
         let host = address.rsplit_once(':').map(|(host, _)| host.to_owned());
         Ok(Self::standalone(payload::of_pid(&pid, host)))

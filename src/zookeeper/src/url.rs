@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use stout::secrets;
+
 use crate::client::Server;
 
 /// What is wrong with a URL; the texts are upstream's.
@@ -27,8 +29,14 @@ pub enum UrlError {
     #[error("Expecting 'host:port' for at least one ZooKeeper server in the URL")]
     NoServer,
     /// Neither `zk://` nor `file://`.
-    #[error("Failed to parse '{0}'")]
+    #[error("Failed to parse '{0}'{hint}", hint = scheme_hint(.0))]
     Other(String),
+}
+
+/// The mistake may be in the part of `shown` that is hidden.
+pub(crate) fn scheme_hint(shown: &str) -> &'static str {
+    const HINT: &str = ": expecting 'zk://' at the beginning of a ZooKeeper URL";
+    if shown.contains(secrets::HIDDEN) { HINT } else { "" }
 }
 
 /// An ensemble, a path in it, and who we are there.
@@ -72,10 +80,10 @@ impl Url {
         }
         match text.strip_prefix("file://") {
             Some(path) => {
-                let content = stout::text::of_file(std::fs::read(path)).map_err(|_| UrlError::File(path.to_owned()))?;
+                let content = stout::text::of_file(std::fs::read(path)).map_err(|_| UrlError::File(secrets::address(path)))?;
                 Url::for_election(content.trim())
             }
-            None => Err(UrlError::Other(stout::secrets::hide(text))),
+            None => Err(UrlError::Other(secrets::address(text))),
         }
     }
 
@@ -107,8 +115,8 @@ fn has_slash_in_password(servers: &str, path: &str) -> bool {
 /// Never shows the password.
 impl fmt::Debug for Url {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let identity = if self.credentials.is_some() { "***@" } else { "" };
-        write!(f, "zk://{identity}{}{}", self.servers, self.path)
+        let login = self.credentials.as_ref().map(|login| format!("{login}@")).unwrap_or_default();
+        f.write_str(&secrets::address(&format!("zk://{login}{}{}", self.servers, self.path)))
     }
 }
 
@@ -144,6 +152,14 @@ mod tests {
     #[test]
     fn a_password_is_not_shown() {
         assert_eq!(format!("{:?}", Url::parse("zk://u:secret@h:1/p").unwrap()), "zk://***@h:1/p");
+    }
+
+    #[test]
+    fn the_error_of_a_mistyped_url_has_no_password() {
+        for text in ["zk:/u:secret@h:1/p", "ZK://u:a secret@h:1/p", "file://zk://u:secret@h:1/p", "zk://u:secret.h:1/p", "zk://u:secret/p"] {
+            let error = Url::for_election(text).unwrap_err().to_string();
+            assert!(error.contains("***") && !error.contains("secret"), "{error}");
+        }
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agent_core::storage_provider::Profile;
-use containerizer::program;
+use containerizer::program::{self, curl};
 use proto::csi::v0::volume_capability::AccessType;
 use proto::evolve::reinterpret;
 use proto::mesos::ResourceProviderInfo;
@@ -53,7 +53,8 @@ impl Source {
 
     async fn read(&self) -> Result<Known, String> {
         let text = if self.uri.starts_with("http") {
-            let curl = program::call("curl").args(["-sSfLg", "--", &self.uri]);
+            let config = curl::option("url", &self.uri);
+            let curl = program::call("curl").args(["-sSfLg"]).args(curl::FROM_INPUT).input(config);
             let fetched = program::run(curl.timeout(FETCH_TIMEOUT)).await;
             let fetched = fetched.map_err(|error| format!("curl: {error}"))?;
             if !fetched.status.success() {

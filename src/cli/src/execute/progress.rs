@@ -33,7 +33,7 @@ pub struct Progress {
 impl Progress {
     pub fn new(master: &str, role: &str, plan: &Plan) -> Self {
         Self {
-            master: stout::secrets::shown("master", master),
+            master: stout::secrets::address(master),
             role: role.to_owned(),
             required: plan.required(),
             waiting: Some(Wait::Master),

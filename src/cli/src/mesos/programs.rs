@@ -35,7 +35,7 @@ pub fn hand_over(declared: &clap::Command, words: &[OsString]) -> Result<(), Fai
         }
     }
     let error = program(name).args(rest).exec();
-    let name = name.to_string_lossy();
+    let name = stout::secrets::uri(&name.to_string_lossy());
     if error.kind() != io::ErrorKind::NotFound {
         let cause = stout::strerror(&error);
         return Err(Failure::new(format!("Failed to execute '{name}': {cause}")));
@@ -76,7 +76,7 @@ pub fn main_of_group<C>(
             ))),
         },
         Err(usage) => {
-            let printed = usage.print();
+            let printed = super::passwords::print_usage(&usage);
             if usage.kind() == clap::error::ErrorKind::DisplayVersion {
                 logging::version::name_build();
             }

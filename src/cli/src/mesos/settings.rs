@@ -150,7 +150,7 @@ pub fn clusters(options: &Options) -> Result<(), Failure> {
     let file = read()?;
     let mut table = Table::new(&["Name", "Master", "Principal", "Default"], &[]);
     for (name, File { master, .. }) in &file.clusters {
-        let place = stout::secrets::shown("master", &master.place()?.unwrap_or_default());
+        let place = stout::secrets::address(&master.place()?.unwrap_or_default());
         let default = if default_cluster(&file).as_ref() == Some(name) { "yes" } else { "" };
         table.row(&[name, &place, &master.principal.as_deref().unwrap_or_default(), &default]);
     }
@@ -235,13 +235,13 @@ impl Settings {
     pub async fn masters(&self) -> Result<Vec<Server>, Failure> {
         let mut place = self.place.as_deref().unwrap_or(DEFAULT_MASTER).to_owned();
         if let Some(file) = place.strip_prefix("file://").map(Path::new) {
-            let text = std::fs::read_to_string(file).map_err(|error| Failure::of_file(file, &error))?;
+            let text = std::fs::read_to_string(file).map_err(|error| Failure::of_file(stout::secrets::address(&file.to_string_lossy()).as_ref(), &error))?;
             place = text.trim_start_matches('\u{feff}').trim().to_owned();
         }
         if place.starts_with("zk://") {
             return client::candidates::at(&place, &self.master).await;
         }
-        place.split(',').map(|one| Ok(Server::new(&address(one)?, self.master.clone()))).collect()
+        Ok(addresses(&place)?.iter().map(|address| Server::new(address, self.master.clone())).collect())
     }
 
     /// Where the masters elect their leader, for a command that needs ZooKeeper itself.
@@ -276,7 +276,7 @@ impl Settings {
             let (address, hostname) = leader(place, self.shared_detector(), self.master.timeout.unwrap_or(CONNECT_TIMEOUT)).await?;
             return Ok(server(&address).with_hostname(&hostname));
         }
-        let masters = place.split(',').map(|one| address(one).map(|address| server(&address))).collect::<Result<Vec<_>, _>>()?;
+        let masters = Vec::from_iter(addresses(place)?.iter().map(|address| server(address)));
         if let [only] = &masters[..] {
             return Ok(only.clone());
         }
@@ -293,15 +293,24 @@ impl Settings {
     }
 }
 
+/// `host:port` of each master in a list with commas.
+fn addresses(list: &str) -> Result<Vec<String>, Failure> {
+    // A password may have commas, and its first part must not be quoted as a wrong address.
+    let has_login = |one: &&str| one.trim().trim_start_matches("master@").contains('@');
+    list.split(',').filter(has_login).try_for_each(|one| address(one).map(drop))?;
+    list.split(',').map(address).collect()
+}
+
 /// `host:port` of a URL, a PID or a host.
 fn address(text: &str) -> Result<String, Failure> {
     let (scheme, rest) = text.trim().split_once("://").unwrap_or(("http", text.trim()));
     let rest = rest.trim_start_matches("master@").trim_end_matches(['/', '#']);
     if rest.contains('@') {
-        return Err(Failure::new("The master's address must not contain credentials: use --principal"));
+        return Err(Failure::new("The master's address must not contain credentials: use --principal. A ZooKeeper URL must start with zk://"));
     }
     let (host, port) = rest.rsplit_once(':').unwrap_or((rest, "5050"));
     if !["http", "https"].contains(&scheme) || host.is_empty() || host.contains('/') || port.parse::<u16>().is_err() {
+        let text = stout::secrets::address(text);
         return Err(Failure::new(format!("'{text}' is not a master: expected HOST:PORT, zk://HOST:PORT/PATH or file://PATH")));
     }
     Ok(format!("{host}:{port}"))
@@ -309,7 +318,7 @@ fn address(text: &str) -> Result<String, Failure> {
 
 /// `host:port` and host name of who leads at `HOST:PORT`, `zk://...` or `file://...`. Whether the first of these leads is not asked here.
 async fn leader(place: &str, shared: Option<MasterDetector>, patience: Duration) -> Result<(String, String), Failure> {
-    let shown = stout::secrets::shown("master", place);
+    let shown = stout::secrets::address(place);
     let failed = |error: &dyn std::fmt::Display| Kind::Unreachable.because(format!("Failed to detect master from '{shown}': {error}"));
     let find = async {
         let mut detector = match shared {

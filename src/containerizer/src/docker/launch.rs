@@ -35,8 +35,7 @@ pub async fn provision(
         &mut request.environment,
     )
     .await?;
-    secrets::resolve_for_docker(agent, &target.id, &request.config, &mut request.environment)
-        .await?;
+    secrets::for_docker::deliver(agent, &target, &request.config, &mut request.environment).await?;
     agent
         .logger
         .consult(&target.id, &launch.container.logging, &request.config)

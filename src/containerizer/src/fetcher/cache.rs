@@ -175,6 +175,8 @@ impl Cache {
             let claims = uris.iter().map(|uri| match uri {
                 None => Claim::Bypass,
                 Some(uri) => self.claim_one(state, user, uri, &size).unwrap_or_else(|error| {
+                    let error = stout::secrets::Redaction::of([uri]).apply(&error);
+                    let uri = stout::secrets::uri(uri);
                     tracing::warn!(
                         "Reverting to fetching directly into the sandbox for '{uri}', due to failure to fetch \
                          through the cache, with error: {error}"

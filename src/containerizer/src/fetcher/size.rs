@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::host::program;
+use crate::host::program::{self, Call, curl};
 
 /// Of a file on this host. Blocks.
 pub fn local(path: &Path) -> Result<u64, String> {
@@ -39,21 +39,22 @@ pub async fn remote(
         "1",
         "-y",
         &stall,
-        "--",
-        uri,
     ];
-    content_length(&output("curl", &arguments, environment).await?)
+    let arguments = [&arguments[..], &curl::FROM_INPUT].concat();
+    let config = curl::option("url", uri);
+    content_length(&output("curl", &arguments, &config, environment).await?)
 }
 
 async fn output(
     program: &str,
     arguments: &[&str],
+    input: &str,
     environment: &BTreeMap<String, String>,
 ) -> Result<String, String> {
     let failed = |why: String| format!("Failed to execute '{program}': {why}");
     let mut command = program::command(program);
     command.args(arguments).env_clear().envs(environment);
-    let output = program::run(command.into())
+    let output = program::run(Call::from(command).input(input))
         .await
         .map_err(|error| failed(error.to_string()))?;
     if output.status.success() {
@@ -100,7 +101,7 @@ fn positive(length: u64) -> Result<u64, String> {
 async fn hadoop(uri: &str, environment: &BTreeMap<String, String>) -> Result<u64, String> {
     let home = environment.get("HADOOP_HOME");
     let program = home.map_or_else(|| "hadoop".to_owned(), |home| format!("{home}/bin/hadoop"));
-    let told = output(&program, &["fs", "-du", uri], environment).await;
+    let told = output(&program, &["fs", "-du", uri], "", environment).await;
     let told = told.map_err(|why| format!("Hadoop client could not determine size: {why}"))?;
     used(&told, uri).ok_or_else(|| {
         format!("Hadoop client could not determine size: Unexpected output format: '{told:.4096}'")

@@ -17,7 +17,7 @@ pub fn basename(uri: &str) -> Result<String, String> {
             let path = uri.get(index + 3..).unwrap_or_default();
             match path.find('/') {
                 Some(slash) if path.len() > slash + 1 => Ok(path.rsplit('/').next().unwrap_or_default().to_owned()),
-                _ => Err(format!("Malformed URI (missing path): {uri}")),
+                _ => Err(format!("Malformed URI (missing path): {}", stout::secrets::uri(uri))),
             }
         }
         _ => Ok(uri.trim_end_matches('/').rsplit('/').next().unwrap_or_default().to_owned()),

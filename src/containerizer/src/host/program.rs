@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+pub use launch::curl;
 use launch::program::Waiting;
 pub use launch::program::{Call, Error, Output};
 use tokio::io::Interest;

@@ -47,6 +47,7 @@ impl Isolator for DockerRuntime {
         let command = command.map(|mut command| {
             // Everybody can read arguments; executors take no secret from here.
             command.environment.iter_mut().for_each(|environment| environment.variables.retain(|one| one.secret.is_none()));
+            command.uris.clear();
             format!("--task_command={}", proto::json::to_string(&command))
         });
         let arguments: Vec<String> = directory.into_iter().chain(command).collect();

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use proto::mesos::secret::Reference;
 
-use super::{Error, MAX_SIZE, Requester, components};
+use super::{Error, MAX_SIZE, Requester, components, stated_per_role};
 use crate::concurrency::blocking::{self, Dependency};
 use crate::config::module_parameters::{load, required};
 
@@ -22,7 +22,7 @@ stout::flags! {
         /// Absolute path of the directory with the secrets.
         directory: Option<String>, Implemented;
         /// Resolve the references of a role in the subdirectory with its name.
-        per_role: bool = false, Implemented;
+        per_role: Option<bool>, Implemented;
     }
 }
 
@@ -47,7 +47,7 @@ impl FileResolver {
         }
         Ok(Self {
             directory,
-            per_role: flags.per_role,
+            per_role: stated_per_role(flags.per_role)?,
         })
     }
 

@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use bytes::Bytes;
+use launch::curl::option;
 use proto::json::{self, Json, Value};
 use proto::mesos::secret::Reference;
 use stout::Duration;
 use stout::flags::FilePath;
 
-use super::{Error, MAX_SIZE, Requester, components};
+use super::{Error, MAX_SIZE, Requester, components, stated_per_role};
 use crate::concurrency::blocking::{self, Dependency};
 use crate::config::module_parameters::{load, required};
 use crate::host::program::{self, Limiter, Output};
@@ -44,7 +45,7 @@ stout::flags! {
         /// The version of the engine: 1 or 2.
         kv_version: u16 = 2u16, Implemented;
         /// Resolve the references of a role below the path with its name.
-        per_role: bool = false, Implemented;
+        per_role: Option<bool>, Implemented;
         /// The deadline of one request.
         timeout: Duration = Duration::from_secs(10), Implemented;
     }
@@ -56,6 +57,7 @@ pub struct VaultResolver {
     /// The URL that the paths of secrets are appended to.
     engine: String,
     token_file: String,
+    per_role: bool,
     flags: VaultFlags,
     calls: Limiter,
 }
@@ -70,14 +72,6 @@ fn url_path(components: &[&str]) -> String {
             ]
         })
         .collect()
-}
-
-/// A line of curl's configuration. `value` has no control characters.
-fn option(name: &str, value: &str) -> String {
-    format!(
-        "{name} = \"{}\"\n",
-        value.replace('\\', "\\\\").replace('"', "\\\"")
-    )
 }
 
 /// Whether the host of a URL is `localhost` or a loopback address.
@@ -162,6 +156,7 @@ impl VaultResolver {
         Ok(Self {
             engine,
             token_file: required("token_file", flags.token_file.clone())?.0,
+            per_role: stated_per_role(flags.per_role)?,
             flags,
             calls: Limiter::default(),
         })
@@ -173,7 +168,7 @@ impl VaultResolver {
         requester: &Requester<'_>,
         documents: &mut Documents,
     ) -> Result<Bytes, Error> {
-        let (role, name) = requester.path(&reference.name, self.flags.per_role)?;
+        let (role, name) = requester.path(&reference.name, self.per_role)?;
         let url = format!("{}{}{}", self.engine, url_path(&role), url_path(&name));
         if !documents.contains_key(&url) {
             let output = self.get_with_retries(&url).await?;

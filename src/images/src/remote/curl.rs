@@ -111,7 +111,7 @@ impl Exchange {
 
     fn into_answer(self, url: &str) -> Result<Answer, Error> {
         // The query of a redirect is often a signature.
-        let shown = url.split('?').next().unwrap_or(url);
+        let shown = stout::secrets::uri(url);
         if !self.is_complete() {
             let kind = match self.output.status.code() {
                 Some(code) if CONNECTION_FAILURES.contains(&code) => Kind::Connection,

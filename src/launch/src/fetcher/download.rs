@@ -45,9 +45,10 @@ pub fn copy(from: &str, to: &str) -> Result<(), String> {
             return Err(format!("`{name}` was a relative path"));
         }
     }
-    // `cp` itself says on standard error what was wrong.
-    let output = Call::new("cp").args([from, to]).inherit_output().run();
-    let status = output.map_err(|error| format!("os::spawn failed: {error}"))?.status;
+    let output = Call::new("cp").args([from, to]).run();
+    let Output { status, stderr, .. } = output.map_err(|error| format!("os::spawn failed: {error}"))?;
+    // `cp` itself says what was wrong. It quotes the path, which a mistyped URL becomes.
+    crate::log::relay(&stderr);
     if status.success() { Ok(()) } else { Err(format!("cp failed with status: {}", status.into_raw())) }
 }
 
@@ -62,10 +63,9 @@ fn with_curl(uri: &str, to: &str, stall_timeout: Option<Duration>) -> Result<(),
         let seconds = timeout.as_nanos() / 1_000_000_000;
         arguments.extend(["-Y".to_owned(), "1".to_owned(), "-y".to_owned(), seconds.to_string()]);
     }
-    arguments.extend(["--".to_owned(), uri.to_owned()]);
     let failed = |why: &str| format!("Error downloading resource: {why}");
     let file = create(Path::new(to)).map_err(|error| failed(&stout::strerror(&error)))?;
-    let output = super::piped::curl(&arguments, file).map_err(|why| failed(&why.to_string()))?;
+    let output = super::piped::curl(uri, &arguments, file).map_err(|why| failed(&why.to_string()))?;
     match output.status.code() {
         Some(0) => {}
         Some(code) => return Err(failed(&curl_error(code))),

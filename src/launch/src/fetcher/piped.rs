@@ -3,6 +3,7 @@
 use std::io::{self, Read, Write};
 use std::process::Stdio;
 
+use crate::curl;
 use crate::program::{self, Call, Output, Waiting};
 
 /// `curl` prints the response code after the body, always with three digits.
@@ -18,12 +19,19 @@ pub(super) enum Error {
 }
 
 /// Writes the body to `file`. The result's standard output is the response code.
-pub(super) fn curl(arguments: &[String], file: impl Write) -> Result<Output, Error> {
+pub(super) fn curl(uri: &str, arguments: &[String], file: impl Write) -> Result<Output, Error> {
     let (reader, writer) = io::pipe().map_err(program::Error::Start)?;
+    let (input, mut config) = io::pipe().map_err(program::Error::Start)?;
     let call = Call::new("curl")
         .args(["-q", "-w", "%{response_code}"])
-        .args(arguments);
+        .args(arguments)
+        .args(curl::FROM_INPUT)
+        .stdin(input);
     let running = Waiting::start(call.stdout(writer).stderr(Stdio::null()))?;
+
+    // `curl` reads all of this before it prints. If it has ended instead, its status says why.
+    let _ = config.write_all(curl::option("url", uri).as_bytes());
+    drop(config);
 
     let stdout = copy_body(reader, file)?;
     Ok(Output {

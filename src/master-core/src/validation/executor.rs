@@ -84,9 +84,18 @@ fn validate_compatible(executor: &ExecutorInfo, framework: &Framework, agent: &A
     Err(format!(
         "ExecutorInfo is not compatible with existing ExecutorInfo with same ExecutorID.\n\
          {LINE}Existing ExecutorInfo:\n{}\n{LINE}ExecutorInfo:\n{}\n{LINE}",
-        proto::debug_string(&**present),
-        proto::debug_string(executor)
+        shown(present),
+        shown(executor)
     ))
+}
+
+/// Frameworks log the message of a status, and show it to their users.
+fn shown(executor: &ExecutorInfo) -> String {
+    let mut executor = executor.clone();
+    for uri in executor.command.iter_mut().flat_map(|command| &mut command.uris) {
+        uri.value = stout::secrets::uri(&uri.value);
+    }
+    proto::debug_string(&executor)
 }
 
 /// Equality that does not mind how resources are split and ordered.

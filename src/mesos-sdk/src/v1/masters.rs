@@ -76,12 +76,22 @@ pub(super) enum Masters {
     ),
 }
 
+/// A text with an `@` may have a password, and this crate cannot depend on `stout` to hide it.
+fn quoted(text: &str, otherwise: &str) -> String {
+    if text.contains('@') {
+        otherwise.to_owned()
+    } else {
+        format!("'{text}'")
+    }
+}
+
 impl Masters {
     pub async fn parse(text: &str) -> Result<Self, Error> {
         let text = match text.trim().strip_prefix("file://") {
-            Some(path) => tokio::fs::read_to_string(path)
-                .await
-                .map_err(|error| Error::Invalid(format!("cannot read '{path}': {error}")))?,
+            Some(path) => tokio::fs::read_to_string(path).await.map_err(|error| {
+                let shown = quoted(path, "the master's file");
+                Error::Invalid(format!("cannot read {shown}: {error}"))
+            })?,
             None => text.to_owned(),
         };
         let text = text.trim_start_matches('\u{feff}').trim();
@@ -96,11 +106,9 @@ impl Masters {
         }
         let listed: Option<_> = text.split(',').map(Endpoint::parse).collect();
         listed.map(Self::Listed).ok_or_else(|| {
-            let shown = text
-                .rsplit_once('@')
-                .map_or(text.to_owned(), |(_, rest)| format!("***@{rest}"));
+            let shown = quoted(text, "the address");
             Error::Invalid(format!(
-                "'{shown}' names no master: expected HOST:PORT or a URL without credentials, \
+                "{shown} names no master: expected HOST:PORT or a URL without credentials, \
                  several of them with commas, zk://HOSTS/PATH or file:///PATH"
             ))
         })
@@ -221,6 +229,7 @@ mod tests {
             "a,,b",
             "ftp://m",
             "http://me:hunter2@m:1",
+            "zk:/me:hunter2@m:1/mesos",
         ] {
             let error = Masters::parse(text).await.err().unwrap().to_string();
             assert!(

@@ -156,6 +156,9 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
                 volumes::check(&flags, &config.isolation, predecessor, rollback_to, report).await;
             }
 
+            if rollback_to.is_none() {
+                super::docker_secrets::check(&flags, &found, report);
+            }
             rollback::check_drain(&found, rollback_to, report);
             check_recovery(&flags, core, address, found, report);
         }

@@ -40,6 +40,11 @@ impl Run<'_> {
         Some(self.framework.info.as_ref()?.name.clone())
     }
 
+    /// That of a task with a command has the task's container and variables.
+    pub fn executor(&self) -> Option<&ExecutorInfo> {
+        self.executor.info.as_ref()
+    }
+
     /// `None` if the agent has generated the executor for a task with a command.
     pub fn own_executor(&self) -> Option<&ExecutorInfo> {
         let info = self.executor.info.as_ref();

@@ -91,6 +91,7 @@ async fn leader_address(place: &str) -> Result<String, String> {
         .map_err(|error| error.to_string())?;
     let found = tokio::time::timeout(PATIENCE, detector.detect(None)).await;
     let leader = found.map_err(|_| {
+        let place = stout::secrets::address(place);
         format!(
             "no leading master was found at {place}: none is elected, or ZooKeeper does not answer"
         )

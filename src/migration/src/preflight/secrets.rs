@@ -2,41 +2,52 @@
 
 use std::collections::BTreeMap;
 
-use stout::secrets::FLAGS;
-pub use stout::secrets::{HIDDEN, hide};
+use stout::secrets::{self, FLAGS, HIDDEN};
+pub use stout::secrets::{Redaction, hide};
 
 /// A command line as people may see it.
 pub fn hide_arguments(arguments: &[String]) -> String {
-    let mut shown = Vec::new();
-    for argument in arguments {
-        let secret = argument
-            .split_once('=')
-            .filter(|(flag, value)| is_secret(flag, value));
-        shown.push(secret.map_or_else(|| hide(argument), |(flag, _)| format!("{flag}={HIDDEN}")));
-    }
-    shown.join(" ")
+    let shown = |argument: &String| match argument.split_once('=') {
+        Some((flag, value)) if is_secret(flag, value) => format!("{flag}={HIDDEN}"),
+        Some((flag, value)) if !flag.contains(':') => {
+            format!("{flag}={}", secrets::shown(&name_of(flag), value))
+        }
+        // A URL whose flag lacks the `=`.
+        _ => secrets::address(argument),
+    };
+    Vec::from_iter(arguments.iter().map(shown)).join(" ")
 }
 
-/// The secrets that a daemon is given by its flags and variables themselves.
-pub fn values(arguments: &[String], environment: &BTreeMap<String, String>) -> Vec<String> {
+/// Removes the secrets that a daemon is given by its flags and variables themselves.
+pub fn redaction(arguments: &[String], environment: &BTreeMap<String, String>) -> Redaction {
     let flags = arguments
         .iter()
         .filter_map(|argument| argument.split_once('='));
     let variables = environment
         .iter()
         .filter_map(|(name, value)| Some((name.strip_prefix("MESOS_")?, value.as_str())));
-    flags
-        .chain(variables)
-        .filter(|(name, value)| is_secret(name, value))
-        .map(|(_, value)| value.trim().to_owned())
-        .filter(|value| !value.is_empty())
-        .collect()
+
+    let mut redaction = Redaction::default();
+    for (flag, value) in flags.chain(variables) {
+        let value = value.trim();
+        if is_secret(flag, value) {
+            redaction.add(value, HIDDEN);
+        } else {
+            redaction.add(value, &secrets::shown(&name_of(flag), value));
+        }
+    }
+    redaction
+}
+
+fn name_of(flag: &str) -> String {
+    flag.trim_start_matches('-').to_ascii_lowercase()
 }
 
 /// Whether a flag, or the variable for it, has a secret as its value, and not the place of one.
 fn is_secret(flag: &str, value: &str) -> bool {
-    let name = flag.trim_start_matches('-').to_ascii_lowercase();
-    FLAGS.contains(&name.as_str()) && !value.starts_with('/') && !value.starts_with("file://")
+    FLAGS.contains(&name_of(flag).as_str())
+        && !value.starts_with('/')
+        && !value.starts_with("file://")
 }
 
 #[cfg(test)]
@@ -77,11 +88,11 @@ mod tests {
             ("MESOS_CREDENTIAL", "ops key\n"),
             ("CREDENTIAL", "x"),
             ("MESOS_IP", "::1"),
+            ("MESOS_ZK", "zk:/me:a b@h"),
         ];
         let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        assert_eq!(
-            values(&arguments, &BTreeMap::from(variables)),
-            ["mesos secret", "ops key"]
-        );
+        let redaction = redaction(&arguments, &BTreeMap::from(variables));
+        let text = "mesos secret, ops key, x, ::1, zk:/me:a b@h";
+        assert_eq!(redaction.apply(text), "***, ***, x, ::1, ***@h");
     }
 }

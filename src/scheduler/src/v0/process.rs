@@ -45,7 +45,7 @@ pub(super) fn prepare(master: &str, options: Options) -> Result<Prepared, StartE
     let options = options.with_environment(&environment())?;
     let program = program()?;
     let detector = program.runtime.block_on(detector::parse(master));
-    let detector = detector.map_err(|error| StartError::Detector(master.to_owned(), error))?;
+    let detector = detector.map_err(|error| StartError::Detector(stout::secrets::address(master), error))?;
     let id = format!("scheduler-{}", uuid::Uuid::new_v4());
     let mailbox = program.node.spawn_process(&id)?;
     Ok(Prepared { program, detector, mailbox, id, options })

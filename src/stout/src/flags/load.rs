@@ -169,6 +169,11 @@ impl<'a, F: FlagSet> Loading<'a, F> {
         };
         let name = plain.to_owned();
         let Some(flag) = self.find(plain) else {
+            // Without its `=`, a flag such as `--zk` has the URL in its name.
+            let name = match name.split_once(':') {
+                Some((start, _)) => format!("{start}:{}", secrets::HIDDEN),
+                None => name,
+            };
             return Err(if negated { FlagsError::UnknownNegated { name } } else { FlagsError::Unknown { name } });
         };
         if let Some(loaded) = self.flags.names.get(flag.spec.name) {
@@ -178,10 +183,16 @@ impl<'a, F: FlagSet> Loading<'a, F> {
             (false, true, _) => return Err(FlagsError::NegatedValue { name }),
             (false, false, None) => return Err(FlagsError::MissingValue { name }),
             (true, negated, None | Some("")) => if negated { "false" } else { "true" },
-            (true, true, Some(value)) => return Err(FlagsError::NegatedWithValue { name, value: value.to_owned() }),
+            (true, true, Some(value)) => return Err(FlagsError::NegatedWithValue { name, value: secrets::shown(flag.spec.name, value) }),
             (_, false, Some(value)) => value,
         };
-        self.value(flag, text).map_err(|error| FlagsError::Value { name: name.clone(), value: secrets::shown(flag.spec.name, text), error })?;
+        self.value(flag, text).map_err(|error| {
+            // The error may quote the value. JSON has colons, but is no URL.
+            let is_json = text.trim_start().starts_with(['{', '[']);
+            let redaction = secrets::Redaction::of((!is_json).then_some(text));
+            let value = redaction.apply(&secrets::shown(flag.spec.name, text));
+            FlagsError::Value { name: name.clone(), value, error: redaction.apply(&error) }
+        })?;
         let alias = flag.spec.alias.filter(|alias| alias.name == plain);
         self.flags.names.insert(flag.spec.name, alias.map_or(flag.spec.name, |alias| alias.name));
         if alias.is_some_and(|alias| alias.deprecated) {

@@ -50,7 +50,10 @@ impl Server {
             .strip_prefix('[')
             .and_then(|host| host.strip_suffix(']'))
             .unwrap_or(host);
-        let named = !host.is_empty() && !host.contains(char::is_whitespace);
+        // With a login that lacks its `@`, a password would be looked up and logged as a host.
+        let without_zone = host.split('%').next().unwrap_or(host);
+        let has_login = host.contains(':') && without_zone.parse::<IpAddr>().is_err();
+        let named = !host.is_empty() && !host.contains(char::is_whitespace) && !has_login;
         named.then(|| Server {
             host: host.to_owned(),
             port,
@@ -59,12 +62,17 @@ impl Server {
 
     /// Blanks and empty entries are skipped.
     pub fn parse_list(text: &str) -> Result<Vec<Server>, UrlError> {
+        let refused = |entry: &str| UrlError::Server(stout::secrets::address(entry));
+        // A password may have commas, so no single entry is quoted.
+        if text.contains('@') {
+            return Err(refused(text));
+        }
+
         let entries = text
             .split(',')
             .map(str::trim)
             .filter(|entry| !entry.is_empty());
-        let read =
-            |entry: &str| Server::parse(entry).ok_or_else(|| UrlError::Server(entry.to_owned()));
+        let read = |entry: &str| Server::parse(entry).ok_or_else(|| refused(entry));
         let servers: Vec<Server> = entries.map(read).collect::<Result<_, _>>()?;
         if servers.is_empty() {
             Err(UrlError::NoServer)
@@ -173,16 +181,16 @@ mod tests {
     }
 
     #[test]
+    fn what_may_be_a_login_is_refused_without_its_password() {
+        for bad in ["me:word", "me:word.h:1", "me:1,word@h:1"] {
+            let error = list(bad).unwrap_err();
+            assert!(error.contains("***") && !error.contains("word"), "{error}");
+        }
+    }
+
+    #[test]
     fn who_has_no_host_and_port_is_refused_by_name() {
-        for bad in [
-            "h1",
-            "h1:",
-            ":2181",
-            "h1:0",
-            "h1:65536",
-            "h1:port",
-            "h1:2181 h2:2181",
-        ] {
+        for bad in ["h1", "h1:", ":2181", "h1:0", "h1:65536", "h1:2181 h2:2181"] {
             assert!(
                 list(&format!("h0:2181,{bad}"))
                     .is_err_and(|error| error.contains(&format!("'{bad}'"))),

@@ -70,7 +70,6 @@ pub async fn run(path: &Path, arguments: &Arguments, options: &Options) -> Resul
     };
     let election = arguments.election.as_deref().map(Url::for_election);
     let election = election.transpose().map_err(|error| match error {
-        // This error quotes the text, and cannot find the password in a mistyped URL.
         UrlError::Other(_) => Failure::new("--election: the URL must start with zk://"),
         error => Failure::new(format!("--election: {error}")),
     })?;

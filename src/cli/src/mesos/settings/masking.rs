@@ -38,13 +38,9 @@ fn find_secrets(key: &str, value: &Spanned<DeValue<'_>>, found: &mut Vec<(Range<
             found.push((value.span(), HIDDEN.to_owned()))
         }
         DeValue::String(address) if key.starts_with("address") => {
-            if let Some((identity, host)) = address.rsplit_once('@')
-                && identity != "master"
-            {
-                let scheme = identity
-                    .find("://")
-                    .map_or("", |end| &identity[..end + "://".len()]);
-                found.push((value.span(), format!("{scheme}{HIDDEN}@{host}")));
+            let shown = secrets::address(address);
+            if shown != *address {
+                found.push((value.span(), shown));
             }
         }
         _ => {}
@@ -60,6 +56,9 @@ fn mask_comment(line: &str) -> String {
         Some((key, value)) if key.trim_end().ends_with("secret") => {
             let line_end = &value[value.trim_end().len()..];
             format!("{setting}#{key}= {HIDDEN:?}{line_end}")
+        }
+        Some((key, value)) if key.trim().contains("address") && value.contains('@') => {
+            format!("{setting}#{key}={}", secrets::address(value))
         }
         _ => format!("{setting}#{}", secrets::hide(comment)),
     }

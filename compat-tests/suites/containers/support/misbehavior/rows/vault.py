@@ -43,7 +43,8 @@ class VaultServer(StaticServer):
         self.up()
         (token := self.directory / "token").write_text(vault.ROOT_TOKEN)
         address, timeout = f"http://127.0.0.1:{self.proxy.address}", "20secs" if self.fault == Fault.HANGS else "2mins"
-        self.flags = {**built_in("secret_resolver", "mesos_VaultSecretResolver", address=address, token_file=token, timeout=timeout)}
+        parameters = dict(address=address, token_file=token, timeout=timeout, per_role="false")
+        self.flags = {**built_in("secret_resolver", "mesos_VaultSecretResolver", **parameters)}
 
     def start_server(self) -> None:
         if not IS_REAL:

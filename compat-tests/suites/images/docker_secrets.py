@@ -1,0 +1,102 @@
+"""Without a resolver, a Docker container gets each of its secrets, or does not start."""
+
+import base64
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from harness import dockerd
+from harness.batch import Json
+from harness.cluster import BIN_DIR, plain_environment
+from harness.docker_tasks import REASON, container, daemon  # noqa: F401
+from harness.linux_agent import LinuxAgent, linux_agent, secret
+from harness.plugins import Plugin, modules
+from harness.secret_tasks import environment, reference
+from harness.tasks import command_task
+from harness.waiting import eventually
+
+pytestmark = [
+    pytest.mark.skipif(bool(REASON), reason=str(REASON)),
+    pytest.mark.ours_only("Apache Mesos leaves these secrets out"),
+]
+DOCKER: dict[str, Any] = {
+    "containerizers": "docker",
+    "docker_socket": dockerd.SOCKET,
+    "docker": dockerd.COMMAND,
+}
+HOOK = """
+    def DecorateDockerLaunch(request, context):
+        return dict(task_environment=dict(variables=[dict(name="HOOKED", value="supplied")]))
+"""
+
+
+@pytest.fixture(scope="module")
+def site() -> Iterator[LinuxAgent]:
+    with linux_agent(None, **DOCKER) as made:
+        yield made
+
+
+def launch_executor(site: LinuxAgent, name: str, variables: Json) -> None:
+    """A custom executor that writes its variable A, and never registers."""
+    command = {"value": 'echo "$A" > $MESOS_SANDBOX/out; sleep 1000', "environment": variables}
+    executor = {"executor_id": {"value": name}, "command": command, "container": container()}
+
+    def operations(offer: Json) -> list[Json]:
+        task = command_task(name, offer, "unused", executor=executor)
+        del task["command"]
+        return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
+
+    site.batch.accept(operations)
+
+
+def test_a_value_reaches_the_task_and_no_argument_log_or_status(site: LinuxAgent) -> None:
+    variables = environment(A=secret("hunter2"), TLS_KEY=secret("hunter2\nagain"))
+    task = site.launch('echo "$A,$TLS_KEY"; sleep 1000', container(), environment=variables)
+    inspected = base64.b64decode(site.reaches(task, "TASK_RUNNING")["data"]).decode()
+    eventually(lambda: site.output(task) == "hunter2,hunter2\nagain\n", 60, "it has its variables")
+
+    (stderr,) = site.agent.work_dir.glob(f"slaves/*/*/*/executors/{task}/runs/latest/stderr")
+    texts = [inspected, stderr.read_text(), site.agent.log(), str(dockerd.calls("run"))]
+    assert [text for text in texts if "hunter2" in text] == []
+    site.kill(task)
+
+
+def test_a_secret_that_cannot_be_delivered_fails_its_task(site: LinuxAgent) -> None:
+    for given, cause in (reference("db"), "cannot resolve references"), (secret("a\nb"), "visible"):
+        task = site.launch("echo ran", container(), environment=environment(A=given))
+        message = site.reaches(task, "TASK_FAILED")["message"]
+        assert "secret variable 'A'" in message and cause in message and not site.output(task)
+
+    source = {"type": "SECRET", "secret": secret("hunter2")}
+    volume = {"mode": "RO", "container_path": "key", "source": source}
+    assert "cannot provide the secret volume 'key'" in site.refusal(container([volume]))
+
+
+def test_a_custom_executor_gets_a_value_and_fails_with_a_reference(site: LinuxAgent) -> None:
+    launch_executor(site, "reference", environment(A=reference("db")))
+    assert "secret variable 'A'" in site.reaches("reference", "TASK_FAILED")["message"]
+
+    launch_executor(site, "value", environment(A=secret("hunter2")))
+    eventually(lambda: site.output("value") == "hunter2\n", 60, "the executor has its variable")
+    site.kill("value")
+
+
+def test_a_hook_supplies_a_reference_and_preflight_names_its_task(tmp_path: Path) -> None:
+    hook = Plugin(tmp_path, "secrets", ["HOOK"], HOOK)
+    with linux_agent(None, **DOCKER, modules=modules(hook), hooks=hook.name) as site:
+        other = site.launch("true", container(), environment=environment(A=reference("db")))
+        site.reaches(other, "TASK_FAILED")
+
+        variables = environment(HOOKED=reference("db"), A=secret("given"))
+        task = site.launch('echo "$HOOKED,$A"; sleep 1000', container(), environment=variables)
+        site.reaches(task, "TASK_RUNNING")
+        eventually(lambda: site.output(task) == "supplied,given\n", 60, "it has its variables")
+
+        command = [BIN_DIR / "mesos-preflight", str(site.agent.process.pid)]
+        done = subprocess.run(command, capture_output=True, text=True, env=plain_environment())
+        (warning,) = [line for line in done.stdout.splitlines() if "unless a hook" in line]
+        assert f"'{task}'" in warning and "'HOOKED'" in warning
+        site.kill(task)

@@ -1,0 +1,106 @@
+//! A Docker container gets each of its secrets, or its launch fails. Apache Mesos starts it with
+//! empty variables, and many servers take an empty password for none.
+
+use std::collections::BTreeMap;
+
+use proto::json::{self, Value};
+use proto::mesos::slave::ContainerConfig;
+use proto::mesos::{CommandInfo, ContainerInfo, volume};
+
+use super::{check_variables, resolve};
+use crate::Config;
+use crate::docker::Target;
+
+/// Adds the secret variables of a container to the environment of its executor. Hooks come first.
+pub(crate) async fn deliver(
+    agent: &Config,
+    target: &Target,
+    config: &ContainerConfig,
+    environment: &mut BTreeMap<String, String>,
+) -> Result<(), String> {
+    config
+        .container_info
+        .iter()
+        .try_for_each(check_docker_volumes)?;
+    let command = match resolve(agent, &target.id, config, true).await? {
+        Some(resolved) => resolved.command_info,
+        // A custom executor is itself the container.
+        None if config.task_info.is_none() => unsupplied(&config.command_info, environment),
+        None => unsupplied(&config.command_info, &task_variables_of_hooks(target)),
+    };
+
+    let variables = docker_variables(&command)?;
+    if config.task_info.is_none() {
+        environment.extend(variables);
+    } else if !variables.is_empty() {
+        environment.insert(
+            launch::secrets::TASK_SECRETS.to_owned(),
+            launch::secrets::encode(variables),
+        );
+    }
+    Ok(())
+}
+
+/// Refuses a secret volume, which `docker run` would leave out.
+pub fn check_docker_volumes(container: &ContainerInfo) -> Result<(), String> {
+    let is_secret = |source: &volume::Source| source.r#type() == volume::source::Type::Secret;
+    let mut volumes = container.volumes.iter();
+    match volumes.find(|one| one.source.as_ref().is_some_and(is_secret)) {
+        Some(one) => Err(format!(
+            "The Docker containerizer cannot provide the secret volume '{}'. \
+             Use a secret variable, or the Mesos containerizer",
+            one.container_path.escape_debug()
+        )),
+        None => Ok(()),
+    }
+}
+
+fn task_variables_of_hooks(target: &Target) -> BTreeMap<String, String> {
+    let text = target.facts.task_environment.get();
+    let Some(Ok(Value::Object(members))) = text.map(|text| json::parse_value(text.as_bytes()))
+    else {
+        return BTreeMap::new();
+    };
+    let variable = |(name, value)| match value {
+        Value::String(value) => Some((name, value)),
+        _ => None,
+    };
+    members.into_iter().filter_map(variable).collect()
+}
+
+/// The command without the variables that have a value in `supplied`. On Apache Mesos, a hook is
+/// the only way to a secret in Docker, so sites without a resolver rely on that value.
+fn unsupplied(command: &CommandInfo, supplied: &BTreeMap<String, String>) -> CommandInfo {
+    let mut command = command.clone();
+    if let Some(environment) = &mut command.environment {
+        let is_missing = |name: &String| supplied.get(name).is_none_or(String::is_empty);
+        environment.variables.retain(|one| is_missing(&one.name));
+    }
+    command
+}
+
+/// The values of all secret variables, if each can reach the container unchanged and unseen.
+pub fn docker_variables(command: &CommandInfo) -> Result<BTreeMap<String, String>, String> {
+    for one in command.environment.iter().flat_map(|all| &all.variables) {
+        if let Some(Err(error)) = one.secret.as_ref().map(launch::secrets::value) {
+            let name = one.name.escape_debug();
+            return Err(format!(
+                "Failed to set the secret variable '{name}': {error}"
+            ));
+        }
+    }
+    check_variables(command)?;
+
+    let variables = launch::secrets::variables(command);
+    if let Some((name, _)) = variables
+        .iter()
+        .find(|(name, value)| !docker::can_hide(name, value))
+    {
+        return Err(format!(
+            "The secret variable '{name}' would be visible in the arguments of 'docker run': it \
+             does not fit on a line of an --env-file, or is a proxy setting without credentials. \
+             Give it a name that ends in _SECRET"
+        ));
+    }
+    Ok(variables)
+}
