@@ -62,6 +62,7 @@ def test_a_master_on_another_clusters_path_exits_and_both_registries_stay(daemon
     with closing(zookeeper.client()) as client:
         assert len(client.get_children(f"{path}-prod/log_replicas")) == 1, "the refused master is still listed"
     assert f"belongs to another cluster than the master at {prod.address}" in staging.log()
+    assert "Keep both" in staging.log() and "away" not in staging.log().split("belongs to another cluster")[1]
     assert "The replica of the log votes" not in staging.log()
 
     restart(staging, zk=f"{url}-elsewhere", cluster="renamed")

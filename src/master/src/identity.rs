@@ -40,8 +40,9 @@ const LAST_PAUSE: Duration = Duration::from_secs(60);
 #[derive(Debug, thiserror::Error)]
 #[error(
     "The registry in '{}' belongs to another cluster than the master at {other}, which uses the same ZooKeeper path (registry ID {own} here, \
-     {theirs} there). This master has not voted, and both registries are unchanged. Check --zk and --work_dir on both masters. \
-     To make this master join that cluster, move the directory away",
+     {theirs} there). This master has not voted, and both registries are unchanged. Keep both: this one may be the cluster's, if the \
+     other master started with an empty work directory. Check --zk, --quorum and --work_dir on both masters, and stop the wrong \
+     one. See \"A master with another cluster's ZooKeeper path\" in docs/operate/high-availability.md",
     directory.display()
 )]
 pub struct ForeignCluster {
