@@ -230,6 +230,8 @@ class OracleMaster(Daemon):
 class OurMaster(Daemon):
     """The master under test."""
     kind, program = "ours", BIN_DIR / "mesos-master"
+    #: As in the install guide. Apache's master ignores the variable.
+    usual_variables = {"MESOS_AGENT_PROXY": "true"}
 
     def __init__(self, flags=None, port=None, directory=None, environment=None):
         super().__init__("mesos-master", port or free_port(), directory)
@@ -238,6 +240,9 @@ class OurMaster(Daemon):
     @property
     def work_dir(self):
         return self.directory / "work"
+
+    def spawn(self, command, environment, **popen):
+        return super().spawn(command, self.usual_variables | environment, **popen)
 
     def start(self):
         flags = dict(dict(registry="in_memory", hostname="localhost", ip="127.0.0.1", port=self.port, work_dir=self.work_dir), **self.flags)

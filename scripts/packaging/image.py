@@ -20,12 +20,7 @@ TAG = "1.11.0"
 #: master arguments replaces `Cmd`, and so keeps the replicated log.
 IMAGES: dict[str, dict[str, list[str]]] = {
     "mesos": {"Cmd": ["mesos", "--help"]},
-    "mesos-master": {
-        "Entrypoint": ["mesos-master"],
-        "Cmd": ["--registry=in_memory"],
-        # Like the package, it opens no sandbox through the master when it replaces Apache's.
-        "Env": [f"PATH={PATH}", "MESOS_AGENT_PROXY=false"],
-    },
+    "mesos-master": {"Entrypoint": ["mesos-master"], "Cmd": ["--registry=in_memory"]},
     "mesos-slave": {"Entrypoint": ["mesos-slave"]},
 }
 RELEASE = pathlib.Path(__file__).resolve().parents[2] / "RELEASE"

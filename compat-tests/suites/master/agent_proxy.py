@@ -11,6 +11,7 @@ import pytest
 
 from harness import http
 from harness.cli import Mesos
+from harness.cluster import OurMaster
 from harness.own_cluster import OwnCluster
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
@@ -126,21 +127,23 @@ def test_a_firewall_rule_closes_the_route(own_master):
     assert [http.get(master.address, path).status for path in ("/master/agent-proxy", "/agent-proxy", "/master/agent-proxy/x")] == [403] * 3
 
 
-def test_the_flag_removes_the_route_and_hides_commands(site, tmp_path):
+def test_by_default_there_is_no_route_and_commands_are_hidden(site, tmp_path, monkeypatch):
+    monkeypatch.setattr(OurMaster, "usual_variables", {})
+
     def command(cluster):
         query = f"framework_id={cluster.sandbox.split('/')[2]}&task_id=t"
         with mock.patch.object(http, "CREDENTIALS", "all:s"):
             return http.get_json(cluster.master.address, f"/task-command?{query}")["command"]
 
     with contextlib.ExitStack() as ending:
-        closed = Proxied(tmp_path, ending, agent_proxy="false")
+        closed = Proxied(tmp_path, ending)
         assert closed.ask().status == 404
         assert command(closed) is None
     assert "page.html" in command(site)
 
 
 @pytest.mark.parametrize("flags, cause, status", [
-    ({"agent_proxy": "false"}, "--agent_proxy=false", 1),
+    ({"agent_proxy": "false"}, "without --agent_proxy", 1),
     ({"firewall_rules": '{"disabled_endpoints": {"paths": ["/master/agent-proxy"]}}'},
      "'/master/agent-proxy' is disabled by its --firewall_rules", 4),
 ], ids=["flag", "rule"])

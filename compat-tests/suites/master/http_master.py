@@ -160,7 +160,7 @@ def test_a_v1_read_call_in_protobuf_says_the_same_as_in_json(populated, master, 
 
 @pytest.mark.not_guest("compares a master that has default flags")
 def test_flags_have_upstreams_names_and_default_values(master, golden):
-    mine = {"work_dir", "registry", "ip", "port", "hostname"}
+    mine = {"work_dir", "registry", "ip", "port", "hostname", "agent_proxy"}
     flags = http.get_json(master.address, "/flags")["flags"]
     golden.check("flag values", {k: v for k, v in flags.items() if k not in mine})
     assert flags == http.get_json(master.address, "/state")["flags"] == http.get_json(master.address, "/master/flags")["flags"]

@@ -69,9 +69,9 @@ def test_printed_values_are_read_back_and_defaults_are_no_findings(daemons, tmp_
     migrate = Migrate(tmp_path, genuine(daemons, PRINTED).address)
     plan = migrate.report("plan")
     assert plan["masters"] == plan["agents"] == {"checked": 1, "total": 1}
-    proxy, firewall = sorted(of_machines(plan, "warning"), reverse=True)
-    assert "/agent-proxy" in proxy and firewall.startswith("--firewall_rules leaves")
-    assert [finding["message"] for finding in plan["findings"] if finding["machines"]] == [firewall, proxy]
+    (firewall,) = of_machines(plan, "warning")
+    assert firewall.startswith("--firewall_rules leaves")
+    assert [finding["message"] for finding in plan["findings"] if finding["machines"]] == [firewall]
     assert any("mesos-preflight" in finding["message"] for finding in plan["findings"] if finding["severity"] == "not_checked")
     assert "hunter2" not in migrate.output("plan", "-o", "wide")
 
@@ -169,7 +169,7 @@ def test_an_older_release_is_identified_and_has_only_the_documented_changes(daem
     migrate = Migrate(tmp_path, master.address)
     plan = migrate.report("plan")
     assert of_machines(plan, "not_checked") == {} and of_tasks(plan) == {"no_checkpoint": ["web"]}
-    warnings = [message for message in of_machines(plan, "warning") if "/agent-proxy" not in message]
+    warnings = list(of_machines(plan, "warning"))
     assert all(message.startswith("since Mesos 1.") for message in warnings) and bool(warnings) == (release not in ("1.9.0", "1.10.0"))
     assert [machine["description"] for machine in migrate.report("status")["machines"]] == [f"Apache Mesos {release}"] * 2
     master.kill()

@@ -270,8 +270,10 @@ def test_both_name_the_routes_that_apaches_master_lacks(daemons, tmp_path):
     expected = (True, sorted(served(ours) - served(theirs) - {"/doctor"}))
     assert "/kill-task" in expected[1]
 
-    for master in (theirs, ours):
-        assert routes(of_machines(plan_of(tmp_path, master.address), "warning")) == expected
+    # Apache's master has no --agent_proxy, so its successor has the default.
+    closed = (False, sorted(set(expected[1]) - {"/agent-proxy", "/task-command"}))
+    for master, named in ((theirs, closed), (ours, expected)):
+        assert routes(of_machines(plan_of(tmp_path, master.address), "warning")) == named
     assert routes(preflight(ours.process.pid, status=0)["warning"]) == expected
     assert routes(preflight("--rollback-to=1.11", ours.process.pid, status=0)["warning"]) == (
         False,
@@ -297,6 +299,40 @@ def test_a_closed_proxy_gets_a_warning_only_before_a_rollback_that_reopens_it(da
             "--rollback-to=0.8", "master", *flags, status=0, MESOS_AGENT_PROXY="false"
         )
         assert ("/agent-proxy" in str(found["warning"])) == is_named
+
+
+@pytest.mark.parametrize("given", [{"agent_proxy": "true"}, {}], ids=["open", "default"])
+def test_a_restart_that_turns_the_proxy_off_gets_a_warning(daemons, monkeypatch, given):
+    monkeypatch.setattr(clusters.OurMaster, "usual_variables", {})
+    master = daemons(clusters.OurMaster(given)).start()
+    flags = ["master", "--ip=127.0.0.1", f"--port={master.port}", "--registry=in_memory"]
+
+    def is_named(**variables):
+        found = preflight(*flags, status=0, **variables)
+        return "would turn --agent_proxy off" in str(found["warning"])
+
+    assert is_named() == bool(given)
+    assert not is_named(MESOS_AGENT_PROXY="true") and not is_named(MESOS_AGENT_PROXY="false")
+
+
+def test_a_rollback_to_a_release_with_an_open_proxy_by_default_gets_a_warning():
+    def is_named(release, **variables):
+        flags = ["master", "--ip=127.0.0.1", "--port=0", "--registry=in_memory"]
+        found = preflight(f"--rollback-to={release}", *flags, status=0, **variables)
+        return "to keep them closed" in str(found["warning"])
+
+    assert is_named("0.9") and is_named("0.10") and not is_named("1.11")
+    assert not is_named("0.10", MESOS_AGENT_PROXY="false")
+
+
+def test_a_new_master_needs_a_quorum_and_a_quorum_of_1_gets_a_warning(tmp_path):
+    flags = ["master", "--ip=127.0.0.1", "--port=0", f"--work_dir={tmp_path}"]
+    # A valid URL would make each check wait for a server.
+    flags.append("--zk=zk://")
+    assert "/etc/mesos-master/quorum" in str(preflight(*flags, status=1)["PROBLEM"])
+    for quorum in (1, 2):
+        found = preflight(*flags, f"--quorum={quorum}", status=1)
+        assert ("can lead alone" in str(found["warning"])) == (quorum == 1)
 
 
 @pytest.mark.parametrize("daemon", ["agent", "master"])

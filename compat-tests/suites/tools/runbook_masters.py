@@ -221,11 +221,11 @@ def test_a_surplus_master_is_disabled(site):
         page.type("systemctl disable --now mesos-master", "agent2")
 
 
-def test_an_added_master_closes_the_agent_proxy_too(site):
+def test_an_added_master_opens_the_agent_proxy_too(site):
     defaults = site.run("cat /etc/default/mesos-master")
     for name in MASTERS:
-        closed = "" if name == "master3" else "MESOS_AGENT_PROXY=false"
-        site.change("/etc/default/mesos-master", f"{defaults}\n{closed}", name)
+        opened = "" if name == "master3" else "MESOS_AGENT_PROXY=true"
+        site.change("/etc/default/mesos-master", f"{defaults}\n{opened}", name)
     site.restart_masters()
 
     with site.runbook("agent-proxy-differs", "Set the same value") as page:

@@ -18,9 +18,4 @@ if [ -e "/etc/mesos/$program-env.sh" ]; then
   # shellcheck disable=SC1090
   . "/etc/mesos/$program-env.sh"
 fi
-# As in mesos-init-wrapper: after a switch from Apache Mesos, the master serves no sandboxes unless the operator says so.
-if [[ $program == mesos-master && -e /usr/share/mesos-closed-agent-proxy ]] &&
-  ! printf '%s\n' "$@" $(compgen -e) | grep -Eqix 'MESOS_agent_proxy|--no-agent_proxy=?'; then
-  export MESOS_AGENT_PROXY=false
-fi
 nohup "/usr/sbin/$program" "$@" </dev/null >/dev/null 2>&1 &

@@ -2,7 +2,7 @@
 
 use proto::mesos::internal::Firewall;
 
-/// The routes that `--agent_proxy=false` closes. `/task-command` stays, but without the command.
+/// The routes that need `--agent_proxy`. Without it, `/task-command` omits only the command.
 const OF_AGENT_PROXY: [&str; 2] = ["/agent-proxy", "/task-command"];
 
 /// The routes below `/master` that Apache Mesos 1.11.0 lacks. A test compares them with `/help`.
@@ -19,11 +19,9 @@ const ADDED: [&str; 8] = [
     "/task-command",
 ];
 
-const AGENT_PROXY: &str = "Mesos in Rust's master serves the agents' sandboxes through \
+const AGENT_PROXY: &str = "with --agent_proxy, the master serves the agents' sandboxes through \
     /agent-proxy and the tasks' commands through /task-command, also to users whom a firewall \
-    keeps away from the agents. The package closes both at a switch from Apache Mesos or a fork, \
-    if mesos-init-wrapper starts the master. Otherwise, set MESOS_AGENT_PROXY=false to close \
-    them. All masters, including those that you add later, need the same value";
+    keeps away from the agents. To close both, set MESOS_AGENT_PROXY=false on all masters";
 
 /// The arguments are the master's `--agent_proxy` and `--firewall_rules`.
 pub fn warnings(has_agent_proxy: bool, rules: Option<&Firewall>) -> Vec<String> {

@@ -13,6 +13,7 @@
 //! sandboxes and images, and [`guard_notes`] the next launch of each container.
 
 mod access_files;
+mod added_routes;
 mod agent;
 mod checkpoints;
 mod disks;

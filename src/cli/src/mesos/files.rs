@@ -26,7 +26,7 @@ const PIECE: u64 = 1 << 16;
 /// How long an agent may take to accept a connection before the master is asked instead.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const PROXY: &str = "/master/agent-proxy";
-const NO_PROXY: &str = "cannot proxy file reads to agents: it runs with --agent_proxy=false, or is \
+const NO_PROXY: &str = "cannot proxy file reads to agents: it runs without --agent_proxy, or is \
                         Apache Mesos, which has no such endpoint";
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]

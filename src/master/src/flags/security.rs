@@ -60,9 +60,9 @@ stout::flags! {
         disabled_guards: Option<String>, Implemented, check known_guards, since Own(2);
         /// Forward reads of sandboxes and of agents' state through `/master/agent-proxy`,
         /// and show tasks' commands in `/master/task-command`. Apache Mesos has neither.
-        /// Disable it if only a firewall protects the agents. Give all masters the same
-        /// value. A package that replaces Apache Mesos or clusterd sets it to false.
-        agent_proxy: bool = true, Implemented, since Own(9);
+        /// If only a firewall protects the agents, this exposes their sandboxes. Give all
+        /// masters the same value.
+        agent_proxy: bool = false, Implemented, since Own(9);
         /// Which agents receive a caller's credentials from `/master/agent-proxy` when
         /// they request them: `authenticated` (agents that registered with
         /// `--credential`), `all` or `none`.

@@ -98,7 +98,6 @@ fn of_machine(
     findings
 }
 
-/// A master whose flags are unknown counts as open.
 fn added_routes(master: &Machine) -> impl Iterator<Item = Finding> {
     let rules = master.flag("firewall_rules").map(|printed| {
         let rules = text_format::to_json(printed).unwrap_or_default();
@@ -107,7 +106,7 @@ fn added_routes(master: &Machine) -> impl Iterator<Item = Finding> {
         rules
     });
 
-    let has_agent_proxy = master.flag("agent_proxy") != Some("false");
+    let has_agent_proxy = master.flag("agent_proxy") == Some("true");
     let warnings = exposure::warnings(has_agent_proxy, rules.as_ref());
     warnings.into_iter().map(Finding::warning)
 }

@@ -5,16 +5,14 @@ use std::path::{Path, PathBuf};
 
 use daemon::forks::Daemon;
 use libprocess::{Config, Node};
-use master::flags::{MasterFlags, Registry};
+use master::flags::Registry;
 use proto::mesos::internal::Registry as Contents;
 use state_store::{Log, LogConfig, LogStorage, State};
 use stout::Release;
 
-use super::{Report, extensions, flags, forks, peers, required_mounts, rollback, tls, upgrade};
-use crate::exposure;
-
-/// The first release that has `--agent_proxy`.
-const FIRST_THAT_CLOSES: Release = Release::Own(9);
+use super::{
+    Report, added_routes, extensions, flags, forks, peers, required_mounts, rollback, tls, upgrade,
+};
 
 /// How often a directory is copied in which somebody writes.
 const COPIES: usize = 5;
@@ -30,7 +28,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     extensions::check_guards(disabled_guards, rollback_to, report);
     let work_dir = flags.registry.work_dir.as_deref();
     required_mounts::check(Daemon::Master, work_dir, rollback_to, report);
-    check_added_routes(&flags, rollback_to, report);
+    added_routes::check(&flags, rollback_to, report);
 
     let place = upgrade::Place::of(flags.address.listen())
         .await
@@ -53,16 +51,22 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
             "{build} serves {answered}: stop that master before you start this one"
         ));
         forks::check_predecessor(&answered, daemon, flags::given(&argv), None, report).await;
+        if rollback_to.is_none() {
+            added_routes::check_predecessor(&answered, &flags, report).await;
+        }
         address = answered;
     }
     match flags.registry.storage(flags.election.zk.is_some()) {
-        Ok(Registry::ReplicatedLog { work_dir, .. }) => {
-            check_registry(
-                &Path::new(&work_dir).join("replicated_log"),
-                rollback_to,
-                report,
-            )
-            .await
+        Ok(Registry::ReplicatedLog { work_dir, quorum }) => {
+            let path = Path::new(&work_dir).join("replicated_log");
+            // The file of an earlier package stays, also on a machine that never ran a master.
+            if quorum == 1 && flags.election.zk.is_some() && !path.exists() {
+                report.warn(
+                    "with --quorum=1, this master can lead alone with an empty registry. If the \
+                     cluster has other masters, give it their quorum before its first start",
+                );
+            }
+            check_registry(&path, rollback_to, report).await
         }
         Ok(_) => report.warn(
             "the registry is kept in memory: the list of agents is lost when this master stops",
@@ -87,28 +91,6 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         let zk = flags.election.zk.as_ref().map(|zk| zk.value.as_str());
         let peers = find_peers(&leader, zk, report).await;
         tls.run(peers, report).await;
-    }
-}
-
-fn check_added_routes(flags: &MasterFlags, rollback_to: Option<Release>, report: &Report) {
-    let has_agent_proxy = flags.security.agent_proxy;
-    let rules = flags.security.firewall_rules.as_deref();
-    let would_reopen = !has_agent_proxy && !rules.is_some_and(exposure::replace_the_flag);
-    match rollback_to {
-        None => {
-            for text in exposure::warnings(has_agent_proxy, rules) {
-                report.warn(text);
-            }
-        }
-        Some(target) if target.is_own() && target < FIRST_THAT_CLOSES && would_reopen => {
-            report.warn(format!(
-                "rollback: {} has no --agent_proxy, so it serves sandboxes through /agent-proxy \
-                 and commands through /task-command again: to close them, add both to \
-                 --firewall_rules",
-                target.name()
-            ));
-        }
-        Some(_) => {}
     }
 }
 

@@ -71,6 +71,11 @@ pub fn master_flags(
     create(&work_dir)?;
     let mut arguments = vec![("work_dir", work_dir), ("port", flags.port.to_string())];
     arguments.extend(flags.ip.clone().map(|ip| ("ip", ip)));
+    // Only the master's port is fixed, so a tunnel or a container publishes no other.
+    let is_proxy_set = |name: &String| name.eq_ignore_ascii_case("MESOS_AGENT_PROXY");
+    if !environment.keys().any(is_proxy_set) {
+        arguments.push(("agent_proxy", "true".to_owned()));
+    }
     let loaded = load("mesos-master", &arguments, environment, MasterFlags::load)
         .map_err(LocalError::MasterFlags)?;
     let plan =
@@ -180,6 +185,19 @@ mod tests {
             agents[1].directories.work_dir
         );
         assert!(agents.iter().all(|agent| agent.address.port == 0));
+        std::fs::remove_dir_all(&flags.work_dir).unwrap();
+    }
+
+    #[test]
+    fn the_master_forwards_reads_to_agents_unless_a_variable_says_otherwise() {
+        let flags = cluster("proxy");
+        let has_proxy = |environment| {
+            let (master, _) = master_flags(&flags, &environment).unwrap();
+            master.security.agent_proxy
+        };
+        assert!(has_proxy(BTreeMap::new()));
+        let closed = ("MESOS_agent_proxy".to_owned(), "false".to_owned());
+        assert!(!has_proxy(BTreeMap::from([closed])));
         std::fs::remove_dir_all(&flags.work_dir).unwrap();
     }
 

@@ -46,7 +46,10 @@ pub async fn read<T: DeserializeOwned>(
     );
     match master.get(&path).await {
         // It may be the master that lacks the route, or has closed it.
-        Err(other) if other.kind == Kind::NotFound || other.is_by_firewall_rule() => Err(failure),
+        Err(other) if other.kind == Kind::NotFound || other.is_by_firewall_rule() => {
+            Err(failure
+                .and("A master of Mesos in Rust can forward this read: see its --agent_proxy"))
+        }
         answered => answered,
     }
 }
