@@ -46,8 +46,8 @@ PACKAGINGS = {
 #: Turns the settings into MESOS_* variables. The command that starts the daemon follows it.
 WRAPPER = """#!/bin/bash
 case $1 in
-  master) daemon=master flags=' {master_flags} ' ;;
-  {role}) daemon=slave flags=' {agent_flags} ' ;;
+  master) daemon=master settings=/etc/mesos-master flags=' {master_flags} ' ;;
+  {role}) daemon=slave settings=/etc/mesos-{role} flags=' {agent_flags} ' ;;
   *) echo "The role must be master or {role}" >&2; exit 1 ;;
 esac
 
@@ -56,7 +56,7 @@ for file in /etc/default/mesos /etc/default/mesos-$1; do [ ! -f $file ] || . $fi
 set +a
 [ -z "$ULIMIT" ] || ulimit $ULIMIT || exit
 
-for file in /etc/mesos-$1/*; do
+for file in $settings/*; do
   name=${{file##*/}}
   [[ -f $file && $name != '?no-logger' ]] || continue
   case $name in

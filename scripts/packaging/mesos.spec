@@ -7,7 +7,8 @@ Release: 1
 Summary: Cluster manager, a drop-in replacement of Apache Mesos 1.11.0
 License: Apache-2.0
 Requires: /usr/bin/curl, /usr/bin/logger, grep, sed, tar, gzip, unzip, libarchive
-Requires(pre): coreutils, findutils
+Requires(pre): coreutils, findutils, grep
+Requires(post): shadow-utils
 Obsoletes: aventer-mesos < 2
 Provides: aventer-mesos = %{version}
 %define _build_id_links none
@@ -22,9 +23,11 @@ Provides: aventer-mesos = %{version}
 %define list_settings find %{settings_paths} -depth -print 2>/dev/null
 %define save_settings if [ -d %{settings} ]; then rm -rf %{settings}/*; %{list_settings} >%{settings}/list; cp -a --parents -t %{settings} %{settings_paths} 2>/dev/null || true; fi
 %define restore_settings if [ -f %{settings}/list ]; then %{list_settings} | grep -vxFf %{settings}/list | xargs -r -d '\\n' rm -d; (cd %{settings} && [ ! -d etc ] || cp -an etc/. /etc) || true; fi
-# The masters of Apache Mesos and clusterd serve no sandboxes, so a switch from them writes this file, which mesos-init-wrapper reads.
+# Releases 0.9.0 and 0.10.0 wrote it, and read it after a rollback.
 %define closed_proxy /usr/share/mesos-closed-agent-proxy
-%define close_proxy echo 'This file makes --agent_proxy false. To override it, set MESOS_AGENT_PROXY in /etc/default/mesos-master.' >%{closed_proxy}
+# Apache's own RPM ships settings for mesos-slave, but never reads them. This file tells mesos-init-wrapper to do the same.
+%define unread /usr/share/mesos-replaced-apache-rpm
+%define quorum /etc/mesos-master/quorum
 # rpm brings back a setting that the operator has deleted, and the file then overrides a variable such as MESOS_WORK_DIR.
 # `missingok` prevents that for this package. Earlier packages lack it, so for a rollback this file lists the deleted settings.
 # Its name has the version, because a later package's list would include the settings that it adds.
@@ -53,9 +56,10 @@ find usr \( -path usr/include/mesos -o -name mesos.pc -o -path 'usr/lib/*.pth' -
 mv usr/share/zsh/vendor-completions usr/share/zsh/site-functions
 
 %pre
+# None of our packages is installed. An earlier one leaves this file behind when it is replaced.
+[ -e %{kept} ] || rm -f %{unread}
 # Only aventer-mesos has its daemons beside the wrapper. A wrapper alone may have been installed by hand.
 if [ "$1" -eq 1 ] && [ -e /usr/bin/mesos-init-wrapper ] && [ -f /usr/bin/mesos-agent ] && [ ! -L /usr/bin/mesos-agent ]; then
-  %{close_proxy}
   mkdir -p -m 700 %{settings}
   mkdir -p %{kept}
   rpm -ql aventer-mesos 2>/dev/null | grep -Ex '/usr/lib(64)?/[^/]*[.](so[.0-9]*|jar)' | grep -v '/libmesos[.]so$' |
@@ -63,7 +67,10 @@ if [ "$1" -eq 1 ] && [ -e /usr/bin/mesos-init-wrapper ] && [ -f /usr/bin/mesos-a
 fi
 %{save_settings}
 if [ "$1" -gt 1 ] && [ ! -e %{kept} ]; then
-  %{close_proxy}
+  # Mesosphere's wrapper names /etc/mesos-slave.
+  if grep -qs /etc/mesos-agent /usr/bin/mesos-init-wrapper && ! grep -q /etc/mesos-slave /usr/bin/mesos-init-wrapper; then
+    echo 'While this file exists, the agent ignores /etc/mesos-slave and /etc/default/mesos-slave.' >%{unread}
+  fi
   mkdir -p %{kept}
   find /usr/lib*/libmesos-[0-9]*.so /usr/lib*/python*/site-packages/mesos* /usr/share/java/mesos-*.jar -type f \
     -exec cp -al --parents -t %{kept} {} + 2>/dev/null || true
@@ -83,8 +90,11 @@ fi
 rm -rf %{kept}.settings
 mkdir -p -m 755 /var/lib/mesos /var/log/mesos
 # For mesos-services.service. The daemons do not need it, so a failure must not stop the installation.
-grep -q '^mesos-services:' /etc/passwd ||
-  useradd --system --user-group --home-dir /nonexistent --shell /sbin/nologin mesos-services || true
+if ! grep -q '^mesos-services:' /etc/passwd; then
+  group=--user-group
+  if getent group mesos-services >/dev/null; then group=--gid=mesos-services; fi
+  useradd --system $group --home-dir /nonexistent --shell /sbin/nologin mesos-services || true
+fi
 
 %posttrans
 %{restore_settings}
@@ -110,7 +120,7 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 /usr/bin/mesos-preflight --fstab >&2 || true
 
 %triggerprein -- mesos
-for file in %(xargs <%{tree}/DEBIAN/conffiles); do [ -e $file ] || [ -L $file ] || echo $file; done >%{deleted} || true
+for file in %(xargs <%{tree}/DEBIAN/conffiles) %{quorum}; do [ -e $file ] || [ -L $file ] || echo $file; done >%{deleted} || true
 
 %triggerin -- python3-libs
 %{add_to_python3}
@@ -125,6 +135,8 @@ find /usr/share/mesos/python \( -name '*.py[co]' -o -name __pycache__ \) -delete
 %postun
 if [ "$1" -gt 0 ] && [ -f %{deleted} ]; then xargs rm -f <%{deleted}; fi
 rm -f %{deleted}
+# A rollback leaves the other package's default there, and Apache's wrapper would pass it as a flag.
+rm -f %{quorum}.rpmnew
 [ -e %{relay} ] || ln %{relay}.kept %{relay} || true
 rm -f %{relay}.kept
 if [ "$1" -eq 0 ]; then
@@ -135,7 +147,7 @@ find /usr/bin/ -maxdepth 1 \( -name mesos-master -o -name mesos-agent \) -xtype 
 find %{libraries} -maxdepth 1 -name 'libmesos-[0-9]*.so' -xtype l -delete
 [ -e /usr/share/mesos/python/zz-mesos.pth ] || rm -f /usr/lib/python3.*/site-packages/zz-mesos.pth
 # Unless another one of these packages has taken its place.
-[ -e /usr/bin/mesos-preflight ] || rm -rf %{kept} %{settings} %{closed_proxy}
+[ -e /usr/bin/mesos-preflight ] || rm -rf %{kept} %{settings} %{closed_proxy} %{unread}
 /sbin/ldconfig
 # Apache's RPM does not reload the units. After an erasure there are none, and systemd would forget how to stop a running agent.
 if [ "$1" -gt 0 ] && [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi
@@ -144,6 +156,8 @@ if [ "$1" -gt 0 ] && [ -d /run/systemd/system ]; then systemctl daemon-reload ||
 %defattr(-,root,root)
 %config(noreplace,missingok) /etc/mesos*
 %config(noreplace,missingok) /etc/default/mesos*
+# Not shipped, but owned: otherwise rpm would delete or rename the file of the package that this one replaces.
+%ghost %config(noreplace,missingok) %attr(644,root,root) %{quorum}
 /usr/bin/mesos*
 /usr/sbin/mesos*
 /usr/lib/systemd/system/mesos*

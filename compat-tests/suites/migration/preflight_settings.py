@@ -88,6 +88,53 @@ def test_edited_files_are_checked_and_the_differences_are_named(agent):
     assert "after reading /etc/default/mesos" in agent.check()[0]
 
 
+@pytest.mark.parametrize("is_inherited", [False, True])
+def test_an_address_with_a_login_stays_out_of_the_arguments_and_is_checked(agent, is_inherited):
+    # A PID has the `@` of a login, and needs no ZooKeeper.
+    address = f"master@{agent.master}"
+    start = ["sh", "-ec", 'rm /etc/mesos-slave/master; exec "$@"', "-", *WRAPPER]
+    if is_inherited:
+        agent.launch(start, MASTER=address)
+    else:
+        agent.launch(start, f"MASTER={address}")
+    assert "--master" not in pathlib.Path(f"/proc/{agent.process.pid}/cmdline").read_text()
+
+    problems, warnings = agent.check()
+    assert not problems and "the restart would" not in warnings
+
+
+@pytest.mark.parametrize("command", [None, WRAPPER], ids=["earlier", "today"])
+def test_a_password_in_the_running_daemons_arguments_gets_a_warning(agent, command):
+    agent.flags["docker_config"] = '{"auths": {"h": {"auth": "hunter2"}}}'
+    agent.launch(command, INIT_WRAPPER_INHERITED="")
+    problems, warnings = agent.check()
+    assert not problems and "--docker_config" not in warnings
+    assert ("can read a password" in warnings) == (command is None)
+
+
+def test_a_file_that_hides_the_work_directory_is_a_problem(agent):
+    start = ["sh", "-ec", 'rm /etc/mesos-slave/work_dir; exec "$@"', "-", *WRAPPER]
+    agent.launch(start, f"MESOS_WORK_DIR={agent.work_dir}")
+    assert not agent.check()[0]
+
+    (agent.etc / "mesos-slave/work_dir").write_text(f"{agent.directory}/empty")
+    assert f"last ran in the work directory {agent.work_dir}" in agent.check()[0]
+
+
+def test_after_apaches_rpm_an_unread_file_stops_only_a_rollback_that_would_read_it(agent):
+    script = """mv /etc/mesos-slave /etc/mesos-agent
+        echo /stale | install -D /dev/stdin /etc/mesos-slave/work_dir
+        mount -t tmpfs none /usr/share
+        touch /usr/share/mesos-replaced-apache-rpm
+        exec "$@"
+    """
+    agent.launch(["sh", "-ec", script, "-", *WRAPPER])
+    for options in [], ["--rollback-to=1.11"]:
+        problems, warnings = agent.check(*options)
+        assert not problems and "/etc/mesos-slave" not in warnings
+    assert "reads /etc/mesos-slave/work_dir" in agent.check("--rollback-to=0.10")[0]
+
+
 def test_for_another_package_the_unit_says_whether_the_files_count(agent):
     agent.launch(None, MESOS_GC_DELAY="1days", MESOS_STRICT="true")
     (agent.etc / "mesos-slave/nonsense").write_text("1")

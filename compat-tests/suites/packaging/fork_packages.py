@@ -6,7 +6,7 @@ import pytest
 
 from harness.cluster import REPOSITORY
 from harness.long import long
-from suites.packaging.support.package_managers import AGENT_PROXY, REQUIREMENTS, packages, run  # noqa: F401
+from suites.packaging.support.package_managers import REQUIREMENTS, packages, run  # noqa: F401
 
 pytestmark = [pytest.mark.ours_only("the package is ours"), *REQUIREMENTS]
 MACHINE_SH = REPOSITORY / "scripts/packaging/ansible/roles/mesos_switch/files/machine.sh"
@@ -46,7 +46,6 @@ is_unchanged() { settings | diff before -; }
 trap "kill $!" EXIT
 has_replaced_it() {
   is_unchanged
-  test "$(agent_proxy)" = false
   kill -0 $!
   grep -q 'Mesos master' /usr/lib/systemd/system/mesos-master.service
   grep -q 'Mesos agent' /usr/lib/systemd/system/mesos-agent.service
@@ -66,7 +65,7 @@ TOOLS = {
 
 
 def with_clusterd(kind, script):
-    return "exec bash -exc " + shlex.quote(f"{TOOLS[kind]}\n{AGENT_PROXY}\n{CLUSTERD}\n{script}")
+    return "exec bash -exc " + shlex.quote(f"{TOOLS[kind]}\n{CLUSTERD}\n{script}")
 
 
 @pytest.mark.parametrize("kind", TOOLS)

@@ -1,4 +1,4 @@
-"""The defaults that `mesos-init-wrapper` gives a daemon, and the priorities of its log lines."""
+"""What `mesos-init-wrapper` gives a daemon, and the priorities of its log lines."""
 
 import os
 import re
@@ -11,10 +11,8 @@ import pytest
 
 from harness import privileges
 from harness.cluster import REPOSITORY, plain_environment
-from harness.waiting import eventually
 
 pytestmark = pytest.mark.ours_only("the package is ours")
-MARK = "usr/share/mesos-closed-agent-proxy"
 NEW_STORE = "var/cache/mesos/store/docker"
 OLD_STORE = "tmp/mesos/store/docker"
 
@@ -45,6 +43,14 @@ class Machine:
         printed = self.run("mesos-init-wrapper", role, "--print")
         return re.findall(f"(?i)\0variable MESOS_{flag}=([^\0]*)", "\0" + printed)
 
+    def start(self, role):
+        """The arguments and the variables of the daemon."""
+        script = "#!/bin/sh\nprintf '%s\\n' \"$*\"; cat /proc/$$/environ"
+        self.write(f"usr/sbin/mesos-{role}", script)
+        self.write(f"etc/mesos-{role}/?no-logger")
+        arguments, variables = self.run("mesos-init-wrapper", role).split("\n", 1)
+        return arguments, dict(one.split("=", 1) for one in variables.split("\0")[:-1])
+
     def store(self):
         return self.variables("agent", "docker_store_dir")
 
@@ -54,39 +60,63 @@ def machine(tmp_path):
     return Machine(tmp_path)
 
 
-def test_the_proxy_is_closed_only_after_a_switch(machine):
-    assert machine.variables("master", "agent_proxy") == []
-    machine.write(MARK)
-    assert machine.variables("master", "agent_proxy") == ["false"]
+@pytest.mark.parametrize("role, flag", [("master", "zk"), ("agent", "master")])
+def test_a_url_with_a_password_replaces_stale_variables_and_is_no_argument(machine, role, flag):
+    variable = flag.upper()
+    stale = f"MESOS_{flag}=stale\nMESOS_{variable}=stale\nMESOS_{flag.title()}=stale\n"
+    machine.write("etc/default/mesos", f"{stale}{variable}=zk://h:1/m")
+    arguments, variables = machine.start(role)
+    assert (arguments, variables[variable]) == (f"--{flag}=zk://h:1/m", "zk://h:1/m")
+
+    url = "zk://mesos:hunter2@h:1/m"
+    machine.write("etc/default/mesos", f"{stale}ZK={url}\nMASTER={url}")
+    arguments, variables = machine.start(role)
+    assert arguments == "" and "stale" not in variables.values()
+    # Helpers that run as a task's user inherit variables without that prefix.
+    assert [name for name, value in variables.items() if value == url] == [f"MESOS_{variable}"]
 
 
-@pytest.mark.parametrize("path, text, values", [
-    ("etc/default/mesos", "MESOS_AGENT_PROXY=true", ["true"]),
-    ("etc/default/mesos-master", "export MESOS_agent_proxy=true\r\n", ["true"]),
-    ("etc/default/mesos-master", "MESOS_AGENT_PROXY_CREDENTIALS=all", ["false"]),
-    ("etc/mesos-master/?no-agent_proxy", "", []),
+@pytest.mark.parametrize("role, flag, value", [
+    ("master", "zk", "zk:/mesos:hunter2@mistyped"),
+    ("master", "credentials", '{"credentials":\n [{"principal": "a", "secret": "hunter2"}]}'),
+    ("agent", "credential", '{"principal": "a", "secret": "hunter2"}'),
+    ("agent", "docker_config", '{"auths": {"h": {"auth": "hunter2"}}}'),
+    ("agent", "docker_registry", "https://a:hunter2@h"),
+    ("agent", "executor_environment_variables", '{"PASSWORD": "hunter2"}'),
 ])
-def test_the_operators_value_for_the_proxy_wins(machine, path, text, values):
-    machine.write(MARK)
-    machine.write(path, text)
-    assert machine.variables("master", "agent_proxy") == values
+def test_a_secret_in_a_flags_file_is_no_argument_but_a_path_is(machine, role, flag, value):
+    machine.write(f"etc/mesos-{role}/{flag}", value)
+    arguments, variables = machine.start(role)
+    assert (arguments, variables[f"MESOS_{flag.upper()}"]) == ("", value)
+
+    machine.write(f"etc/mesos-{role}/{flag}", "file:///srv/secret")
+    assert machine.start(role)[0] == f"--{flag}=file:///srv/secret"
 
 
-@pytest.mark.parametrize("settings, arguments, value", [
-    ("", [], "false"),
-    ("export MESOS_agent_proxy=true", [], "true"),
-    ("", ["--no-agent_proxy"], ""),
-])
-def test_the_deployment_script_closes_the_proxy_too(machine, settings, arguments, value):
-    seen = machine.root / "seen"
-    program = f"#!/bin/sh\nprintf %s $MESOS_AGENT_PROXY$MESOS_agent_proxy >{seen}~; mv {seen}~ {seen}"
-    machine.write("usr/sbin/mesos-master", program)
-    machine.write("etc/mesos/mesos-master-env.sh", settings)
-    machine.write(MARK)
+def test_a_stale_variable_does_not_change_the_work_directory(machine):
+    used, stale = (machine.root / name for name in ("used", "stale"))
+    machine.write("etc/mesos-slave/work_dir", str(used))
+    machine.write("etc/default/mesos-slave", f"MESOS_WORK_DIR={stale}")
+    assert machine.start("agent")[0] == f"--work_dir={used}"
 
-    machine.run("deploy/mesos-daemon.sh", "mesos-master", *arguments)
-    eventually(seen.exists, 30, "the daemon has run")
-    assert seen.read_text() == value
+    os.utime(machine.write("stale/meta/boot_id"), (1, 1))
+    machine.write("used/meta/boot_id")
+    assert machine.start("agent")[0] == f"--work_dir={used}"
+
+
+@pytest.mark.parametrize("variable", ["MESOS_WORK_DIR", "MESOS_work_dir"])
+def test_an_agent_does_not_start_if_the_packages_file_hides_its_state(machine, variable, capfd):
+    setting = machine.write("etc/mesos-slave/work_dir", f"{machine.root}/empty")
+    machine.write("etc/default/mesos-agent", f"{variable}={machine.root}/used")
+    machine.write("used/meta/boot_id")
+
+    with pytest.raises(subprocess.CalledProcessError):
+        machine.start("agent")
+    assert f"last ran in the work directory {machine.root}/used" in capfd.readouterr().err
+
+    setting.unlink()
+    arguments, variables = machine.start("agent")
+    assert (arguments, variables[variable]) == ("", f"{machine.root}/used")
 
 
 def test_an_image_store_in_use_stays_until_the_new_one_exists(machine):

@@ -36,7 +36,6 @@ def wait_for_agent():
 
 @pytest.fixture(scope="module")
 def master_unit():
-    pathlib.Path("/etc/mesos-master/quorum").unlink(missing_ok=True)
     pathlib.Path("/etc/default/mesos-master").write_text("PORT=5050\n")
     pathlib.Path("/etc/default/mesos-slave").write_text(f"MASTER={MASTER}\n")
     configure(pathlib.Path("/etc/mesos-master"), {"registry": "in_memory"})

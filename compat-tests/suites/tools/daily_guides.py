@@ -239,7 +239,7 @@ def test_a_task_survives_a_restore_and_its_undoing(machines):
         copy_backup(machines)
         machines.run("mesos quota set web --limit cpus:2")
         lose_and_unpack_settings(machines, page)
-        # A new package has this quorum.
+        # Apache's package has this quorum.
         machines.configure("master3", quorum=1)
 
         for change, limit in (["quorum", "restore"], "cpus:3"), (["undo"], "cpus:2"):

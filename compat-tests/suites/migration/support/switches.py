@@ -112,7 +112,7 @@ class ByPlaybook:
         package = self.packages / f"{build}.deb"
         session = {"zk_session_timeout": "20secs"}
         master = {"ip": self.master.address, "hostname": self.master.address, "work_dir": "/var/lib/mesos/master", "registry_store_timeout": "2mins"}
-        install(self.master, package, "master", self.zk, master | session | {"max_agent_ping_timeouts": "60"})
+        install(self.master, package, "master", self.zk, master | session | {"quorum": "1", "max_agent_ping_timeouts": "60"})
         for machine, flags in self.agents.items():
             install(machine, package, "slave", self.zk, flags | session)
         for machine in self.agents:

@@ -33,13 +33,6 @@ build() { # name, version, file
   fi
 }
 """
-#: A shell function that prints the MESOS_AGENT_PROXY of a master that the wrapper would start.
-AGENT_PROXY = """
-agent_proxy() {
-  mesos-init-wrapper master --print >printed
-  sed -zn 's/^variable MESOS_AGENT_PROXY=//p' printed | tr -d '\\0'
-}
-"""
 
 
 @pytest.fixture(scope="module")

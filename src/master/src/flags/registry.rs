@@ -76,7 +76,9 @@ impl RegistryFlags {
         }
         let Some(quorum) = self.quorum else {
             return Err(FlagsError::Invalid(
-                "Need to specify --quorum for replicated log based registry when using ZooKeeper".to_owned(),
+                "Need to specify --quorum for replicated log based registry when using ZooKeeper. It is a majority of the \
+                 masters: 1 for one master, 2 for three, 3 for five. With the packages, write it to /etc/mesos-master/quorum"
+                    .to_owned(),
             ));
         };
         let invalid = || FlagsError::Invalid(format!("Invalid value '{quorum}' for --quorum: Must be greater than zero"));

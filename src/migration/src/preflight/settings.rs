@@ -15,13 +15,16 @@ use serde::{Deserialize, Serialize};
 use stout::Release;
 use stout::flags::{Extension, FilePath};
 
-use super::{Report, disks, extensions};
+use super::{Report, disks, extensions, secrets};
 
 const WRAPPER: &str = include_str!("../../../../scripts/packaging/mesos-init-wrapper");
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Passes the [`Finding`]s to the check, which runs in the daemon's environment.
 const FINDINGS: &str = "PREFLIGHT_FINDINGS";
+
+/// The first release whose wrapper skips a [`Finding::Unread`].
+const FIRST_THAT_SKIPS: Release = Release::Own(11);
 
 /// The variables that the wrapper reads, and the prefixes of those that the daemon reads.
 const WRAPPER_VARIABLES: [&str; 8] = [
@@ -50,6 +53,8 @@ enum Finding {
     Problem(String),
     /// A setting that only our wrapper tolerates.
     Extension(String),
+    /// A file that the RPM of Apache's source ships and does not read.
+    Unread(String),
 }
 
 fn records(bytes: &[u8]) -> Vec<String> {
@@ -93,6 +98,7 @@ impl Settings {
                 Some(Ok(next)) => {
                     let store = self.default_store();
                     findings.extend(differences(&self.by_name(), &next.by_name(), &store));
+                    findings.extend(self.exposed_password());
                     next
                 }
                 Some(Err(why)) => {
@@ -123,6 +129,12 @@ impl Settings {
             .environment
             .iter()
             .filter(|(name, _)| inherited.contains(*name) || !is_setting(name));
+        // The wrapper passes an address with a password on only as the flag's variable.
+        let renamed = ["ZK", "MASTER"]
+            .into_iter()
+            .filter(|name| inherited.contains(*name))
+            .filter_map(|name| Some((name, self.environment.get(&format!("MESOS_{name}"))?)))
+            .filter(|(_, address)| address.contains('@'));
         let mut bash = program::command("/bin/bash");
         bash.args([
             "--norc",
@@ -133,6 +145,7 @@ impl Settings {
             "--print",
         ])
         .env_clear()
+        .envs(renamed)
         .envs(variables)
         .current_dir(format!("/proc/{pid}/cwd"));
         let output = Call::from(bash)
@@ -149,6 +162,8 @@ impl Settings {
                 "argument" => next.command.push(text.to_owned()),
                 "variable" => next.environment.extend(assignment(text)),
                 "unused" => findings.push(Finding::Warning(text.to_owned())),
+                "unread" => findings.push(Finding::Unread(text.to_owned())),
+                "refusal" => findings.push(Finding::Problem(text.to_owned())),
                 "obstacle" => findings.push(obstacle(text)),
                 _ => {
                     last_file = text;
@@ -165,6 +180,15 @@ impl Settings {
             ));
         }
         Ok(next)
+    }
+
+    /// The wrappers of Apache's packages, and ours up to 0.10.0, pass every setting as an argument.
+    fn exposed_password(&self) -> Option<Finding> {
+        let text = "every user of this machine can read a password in the running daemon's \
+                    arguments. After the restart, change the password, and give its file the mode \
+                    0600. See docs/reference/configuration.md#passwords";
+        let is_exposed = secrets::hide_arguments(&self.command) != self.command.join(" ");
+        is_exposed.then(|| Finding::Warning(text.to_owned()))
     }
 
     /// The value of a flag, from the command line or its variable.
@@ -250,11 +274,8 @@ fn differences(
                      images again. An image that has left its registry would no longer start"
                 )));
             }
-            (None, Some(new)) if name == "--agent_proxy" && new == "false" => {
-                return Some(Finding::Fine(
-                    "the restart would set --agent_proxy to false".to_owned(),
-                ));
-            }
+            // That is the default, which the wrapper of earlier releases had to set.
+            (Some(old), None) if name == "--agent_proxy" && old == "false" => return None,
             (None, Some(new)) if new.starts_with("/var/cache/mesos/") => {
                 return Some(Finding::Fine(format!(
                     "the restart would set {name} to {new}, in the package's cache directory"
@@ -281,6 +302,18 @@ pub fn tell(target: Option<Release>, report: &mut Report) {
             Finding::NotChecked(text) => report.not_checked(text),
             Finding::Problem(text) => report.problem(text),
             Finding::Extension(text) => extensions::tell("settings", &text.into(), target, report),
+            Finding::Unread(file) => tell_unread(&file, target, report),
         }
+    }
+}
+
+fn tell_unread(file: &str, target: Option<Release>, report: &mut Report) {
+    match target.filter(|target| target.is_own() && *target < FIRST_THAT_SKIPS) {
+        Some(target) => report.problem(format!(
+            "rollback: {} reads {file}, which this agent does not use and which can change its \
+             work directory or its master: remove the file",
+            target.name()
+        )),
+        None => report.fine(format!("{file} is not used, as with Apache's RPM")),
     }
 }
