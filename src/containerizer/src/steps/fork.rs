@@ -287,6 +287,10 @@ fn helper_environment(
     let mut text = String::new();
     Sorted(info).write(&mut text);
     let mut environment = launch::environment::current();
+    // The agent's settings can have passwords, and a root task can read its helper's variables.
+    environment.retain(|name, _| {
+        !name.starts_with("MESOS_") || name.starts_with(launch::container::ENVIRONMENT_PREFIX)
+    });
     environment.extend([
         ("MESOS_CONTAINERIZER_LAUNCH_INFO".to_owned(), text),
         ("MESOS_CONTAINERIZER_PIPE_READ".to_owned(), read.to_string()),
