@@ -9,6 +9,7 @@ import pytest
 from harness import compose, dockerd
 from harness.docker_tasks import REASON, container, daemon, make_mesos_image  # noqa: F401
 from harness.linux_agent import linux_agent
+from harness.persistent_volumes import agent_with_volumes, directory_of, volume
 from harness.shown_output import step
 
 pytestmark = [
@@ -47,6 +48,18 @@ def test_only_an_unconfined_agent_starts_unconfined_executors(tmp_path, label, i
         assert "apparmor" not in security_options(name)
         site.kill(task)
         site.until_idle()
+
+
+def test_an_executor_in_a_container_gives_its_task_the_volumes_that_the_agent_adds(tmp_path):
+    dockerd.make_image("declares", changes=["VOLUME /db/data"])
+    source = {"type": "HOST_PATH", "host_path": {"path": str(tmp_path)}}
+    volumes = [{"host_path": "data", "container_path": "/db", "mode": "RW"}]
+    volumes.append({"source": source, "container_path": "/host", "mode": "RW"})
+
+    with agent_with_volumes("a", **FLAGS) as site:
+        info = container(volumes, image="declares")
+        site.run("touch /db/data/rows /host/rows", info, resources=(volume(),))
+        assert (directory_of(site) / "data/rows").exists() and (tmp_path / "rows").exists()
 
 
 def test_the_guides_copy_of_a_directory_keeps_owners_and_links(tmp_path):

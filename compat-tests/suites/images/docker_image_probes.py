@@ -14,17 +14,18 @@ pytestmark = [
     pytest.mark.ours_only("1.11.0 never looks into an image"),
     pytest.mark.skipif(bool(REASON), reason=str(REASON)),
 ]
-#: Logs each probe. A probe waits while `held` exists, and one of them consumes `fails`.
+#: Logs each probe. A probe waits while `held` exists, and fails if it can consume a file in `fails`.
 WRAPPER = """#!/bin/sh
-if [ "$3" = create ]; then
+if [ "$3" = create ] && [ "${{4%%=*}}" != --mount ]; then
     echo "$@" >>{directory}/probes
     while [ -e {directory}/held ]; do sleep 0.1; done
-    ! rmdir {directory}/fails 2>/dev/null || exit 1
+    for file in {directory}/fails/*; do ! rm $file 2>/dev/null || exit 1; done
 fi
 exec docker "$@"
 """
 #: The image declares `/var/lib/db`, and `/data` is a link to it.
 LINK, PLAIN = "/data", "/plain"
+ATTEMPTS = 3
 DOUBT = "cannot read the image's symbolic links"
 
 
@@ -39,6 +40,11 @@ class Site:
 
     def probes(self):
         return len(self.log.read_text().splitlines()) if self.log.exists() else 0
+
+    def fail_probes(self, count):
+        self.fails.mkdir(exist_ok=True)
+        for number in range(count):
+            (self.fails / str(number)).touch()
 
     def rows(self, name):
         return directory_of(self.node, name) / "rows"
@@ -75,7 +81,11 @@ def start(tmp_path):
     flags = {"containerizers": "docker", "docker_socket": dockerd.SOCKET, "docker": wrapper}
     flags["executor_registration_timeout"] = "5mins"
     with contextlib.ExitStack() as stack:
-        yield lambda names: Site(stack.enter_context(agent_with_volumes(names, **flags)), tmp_path)
+
+        def started(names, **more):
+            return Site(stack.enter_context(agent_with_volumes(names, **flags, **more)), tmp_path)
+
+        yield started
         (tmp_path / "held").unlink(missing_ok=True)
 
 
@@ -101,12 +111,10 @@ def test_of_two_tasks_with_one_image_the_one_whose_path_is_a_link_keeps_its_data
     site.node.reaches(site.launch("a", PLAIN), "TASK_FINISHED")
     assert site.rows("a").read_text() == "row\n"
 
-    # The second refusal needs no probe.
+    # The second launch needs no probe.
     for _ in range(2):
-        message = site.node.reaches(site.launch("b", LINK), "TASK_FAILED")["message"]
-        assert "the image declares a VOLUME" in message
-        site.node.until_idle()
-    assert site.rows("b").read_text() == "old\n"
+        site.node.reaches(site.launch("b", LINK), "TASK_FINISHED")
+    assert site.rows("b").read_text() == "old\nrow\nrow\n"
     assert site.probes() == 2
 
 
@@ -117,32 +125,28 @@ def test_a_new_image_with_the_same_name_is_probed_again(start):
     site.node.until_idle()
 
     make_image()
-    site.node.reaches(site.launch("a", LINK), "TASK_FAILED")
+    site.node.reaches(site.launch("a", LINK), "TASK_FINISHED")
+    assert site.rows("a").read_text() == "row\nrow\n"
+
+
+def test_a_failed_probe_is_retried_and_not_remembered(start):
+    site = start("a")
+    site.fail_probes(2 * ATTEMPTS - 1)
+    assert DOUBT in site.node.reaches(site.launch("a", LINK), "TASK_FAILED")["message"]
+
+    site.node.reaches(site.launch("a", LINK), "TASK_FINISHED")
     assert site.rows("a").read_text() == "row\n"
-
-
-def test_a_failed_probe_is_not_remembered(start):
-    site = start("ab")
-    site.rows("b").write_text("old\n")
-
-    site.fails.mkdir()
-    first = site.launch("a", LINK)
-    site.node.reaches(first, "TASK_FINISHED")
-    assert DOUBT in (site.sandbox(first) / "stderr").read_text()
-
-    site.node.reaches(site.launch("b", LINK), "TASK_FAILED")
-    assert site.probes() == 2
+    assert site.probes() == 2 * ATTEMPTS
 
 
 def test_a_launch_that_waited_for_a_failed_probe_makes_its_own(start):
     site = start("ab")
-    site.fails.mkdir()
-    tasks = site.launch_while_held("ab")
+    site.fail_probes(ATTEMPTS)
+    prober, waiter = site.launch_while_held("ab")
     site.held.unlink()
-    site.node.batch.finish(tasks)
 
-    doubts = [DOUBT in (site.sandbox(task) / "stderr").read_text() for task in tasks]
-    assert doubts == [True, False]
+    assert DOUBT in site.node.reaches(prober, "TASK_FAILED")["message"]
+    site.node.reaches(waiter, "TASK_FINISHED")
 
 
 def test_a_kill_ends_only_the_wait_of_its_own_launch(start):
@@ -155,7 +159,6 @@ def test_a_kill_ends_only_the_wait_of_its_own_launch(start):
     site.held.unlink()
     site.node.reaches(survivor, "TASK_FINISHED")
     assert site.rows("c").read_text() == "row\n"
-    assert DOUBT not in (site.sandbox(survivor) / "stderr").read_text()
     assert site.probes() == 1
 
 
@@ -171,22 +174,21 @@ def test_a_known_path_does_not_wait_for_the_probe_of_a_new_one(start):
 
 
 def test_a_restarted_agent_probes_an_image_once_for_all_its_containers(start):
-    site = start("abcd")
+    # The VOLUME is above these volumes, so only an agent without the guard starts their tasks.
+    make_image(links=[("data", "var/lib/db/main")])
+    site = start("abc", disabled_guards="lasting_volumes")
     master = site.node.agent.master
     tasks = [site.launch(name, LINK, "sleep 1000") for name in "abc"]
     for task in tasks:
         site.node.reaches(task, "TASK_RUNNING")
     eventually(lambda: len(unmounted(master)) == 3, 60, "doctor warns")
-    warnings = sorted(unmounted(master))
 
-    # Doctor reuses an agent's reply for a second.
-    site.node.agent.kill()
-    eventually(lambda: not unmounted(master), 60, "doctor misses the agent")
     site.node.restart()
-    eventually(lambda: sorted(unmounted(master)) == warnings, 60, "doctor still warns")
 
-    site.rows("d").write_text("old\n")
-    site.node.reaches(site.launch("d", LINK), "TASK_FAILED")
+    def recovered():
+        return [line for line in unmounted(master) if "docker cp" in line]
+
+    eventually(lambda: len(recovered()) == 3, 60, "doctor still warns")
     assert site.probes() == 2
     for task in tasks:
         site.node.kill(task)

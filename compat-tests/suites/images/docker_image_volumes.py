@@ -5,7 +5,7 @@ import pytest
 from harness import dockerd
 from harness.docker_tasks import REASON, container, daemon  # noqa: F401
 from harness.long import long
-from harness.persistent_volumes import agent_with_volumes, directory_of, unmounted, volume
+from harness.persistent_volumes import agent_with_volumes, directory_of, volume
 from harness.waiting import eventually
 
 pytestmark = [
@@ -31,16 +31,19 @@ exec docker "$@"
 """
 
 #: The volume's path, the image's VOLUME, and the image's links.
-COVERED = {
+BACKED = {
     "path-is-link": ("/data", "/var/lib/db", {"data": "var/lib/db"}),
     "link-above-path": ("/srv/db", "/var/lib/db", {"srv": "/var/lib"}),
-    "link-into-volume": ("/data", "/var/lib/db", {"data": "/var/lib/db/main"}),
     "link-above-part": ("/data", "/var/lib/db/sub", {"data": "/var/lib/db"}),
     "volume-is-link": ("/db", "/var/lib/db", {"var/lib/db": "/db"}),
     "sandbox": ("data", f"{SANDBOX}/data/", {}),
-    "sandbox-above": ("db/data", f"{SANDBOX}/db", {}),
     "sandbox-below": ("data", f"{SANDBOX}/data/sub", {}),
     "link-to-sandbox": ("data", "/var/lib/db/data", {"var/lib/db/data": f"{SANDBOX}/data"}),
+}
+#: The VOLUME is above the volume, so no directory of the volume can take its place.
+COVERED = {
+    "link-into-volume": ("/data", "/var/lib/db", {"data": "/var/lib/db/main"}),
+    "sandbox-above": ("db/data", f"{SANDBOX}/db", {}),
 }
 SPARED = {
     "elsewhere": ("/data", "/var/lib/logs", {"data": "/var/lib/db"}),
@@ -89,24 +92,24 @@ def test_a_task_fails_if_docker_would_hide_its_rows(site, name):
 
     task = site.launch(add_row(path), info, resources=(volume("a", path),))
     message = site.reaches(task, "TASK_FAILED")["message"]
-    assert f"'a' has files, but cannot be mounted at '{declared.rstrip('/')}'" in message
+    assert f"cannot be mounted at '{declared}'" in message
     assert "the image declares a VOLUME" in message
     assert rows.read_text() == ROWS
     await_no_unused_container()
 
 
-@pytest.mark.parametrize("name", SPARED)
-def test_a_task_finds_its_rows_beside_another_volume(site, name):
-    path, declared, links = SPARED[name]
+@pytest.mark.parametrize("name", BACKED | SPARED)
+def test_a_task_finds_its_rows_in_or_beside_a_declared_volume(site, name):
+    path, declared, links = (BACKED | SPARED)[name]
     info, rows = container(image=image(name, declared, links)), rows_in(site)
 
     assert site.run(add_row(path), info, resources=(volume("a", path),)) == ROWS + "4\n"
     assert rows.read_text() == ROWS + "4\n"
 
 
-@pytest.mark.parametrize("name", ["path-is-link", "link-to-sandbox"])
+@pytest.mark.parametrize("name", ["link-into-volume", "link-to-sandbox"])
 def test_the_declared_path_is_the_remedy(site, name):
-    path, declared, links = COVERED[name]
+    path, declared, links = (COVERED | BACKED)[name]
     info, rows = container(image=image(name, declared, links)), rows_in(site)
 
     assert site.run(add_row(declared), info, resources=(volume("a", declared),)) == ROWS + "4\n"
@@ -114,7 +117,7 @@ def test_the_declared_path_is_the_remedy(site, name):
 
 
 def test_a_volume_of_the_task_replaces_the_declared_one_without_a_look_into_the_image(site):
-    path, declared, links = COVERED["sandbox"]
+    path, declared, links = BACKED["sandbox"]
     bound = {"host_path": path, "container_path": declared, "mode": "RW"}
     info, rows = container([bound], image=image("bound", declared, links)), rows_in(site)
     looks = len(dockerd.calls("create"))
@@ -124,25 +127,16 @@ def test_a_volume_of_the_task_replaces_the_declared_one_without_a_look_into_the_
     assert len(dockerd.calls("create")) == looks
 
 
-def test_an_empty_volume_that_is_covered_has_a_warning_also_after_a_restart(site):
-    path, declared, links = COVERED["path-is-link"]
+def test_an_empty_volume_that_is_covered_fails_its_task_too(site):
+    path, declared, links = COVERED["link-into-volume"]
     info = container(image=image("empty", declared, links))
     rows_in(site).unlink()
 
-    task = site.launch("sleep 1000", info, resources=(volume("a", path),))
-    site.reaches(task, "TASK_RUNNING")
-    (line,) = eventually(lambda: unmounted(site.agent.master), 60, "doctor warns")
-    assert f"'a' is not mounted at '{declared}'" in line
-
-    # Doctor reuses an agent's reply for a second.
-    site.agent.kill()
-    eventually(lambda: not unmounted(site.agent.master), 60, "doctor misses the agent")
-    site.restart()
-    assert eventually(lambda: unmounted(site.agent.master), 60, "doctor still warns") == [line]
-    site.kill(task)
+    task = site.launch("true", info, resources=(volume("a", path),))
+    assert "the image declares a VOLUME" in site.reaches(task, "TASK_FAILED")["message"]
 
 
-def test_a_client_without_the_socket_starts_its_task_with_a_warning(tmp_path):
+def test_a_client_without_the_socket_needs_the_guard_off_for_a_persistent_volume(tmp_path):
     wrapper = tmp_path / "docker"
     wrapper.write_text(f'#!/bin/sh\nshift 2\nexec docker -H unix://{dockerd.SOCKET} "$@"\n')
     wrapper.chmod(0o755)
@@ -152,12 +146,19 @@ def test_a_client_without_the_socket_starts_its_task_with_a_warning(tmp_path):
     flags = FLAGS | {"docker": wrapper, "docker_socket": tmp_path / "missing"}
     with agent_with_volumes("a", **flags) as own:
         rows = rows_in(own)
-        assert own.run(add_row(path), info, resources=(volume("a", path),)) == ROWS + "4\n"
+        task = own.launch(add_row(path), info, resources=(volume("a", path),))
+        message = own.reaches(task, "TASK_FAILED")["message"]
+        assert str(tmp_path / "missing") in message and "may hide" in message
+
+        own.until_idle()
+        own.restart(disabled_guards="lasting_volumes")
+        task = own.launch(add_row(path), info, resources=(volume("a", path),))
+        own.reaches(task, "TASK_FINISHED")
         assert rows.read_text() == ROWS + "4\n"
 
-        (stderr,) = own.agent.work_dir.glob("slaves/*/frameworks/*/executors/*/runs/latest/stderr")
+        runs = f"slaves/*/frameworks/*/executors/{task}/runs/latest"
+        (stderr,) = own.agent.work_dir.glob(f"{runs}/stderr")
         assert "cannot read the image's symbolic links" in stderr.read_text()
-        await_no_unused_container()
 
 
 def test_a_slow_look_into_the_image_fails_no_launch(tmp_path):

@@ -9,6 +9,7 @@ from harness import dockerd, http, podman
 from harness.cli import Mesos
 from harness.linux_agent import linux_agent
 from harness.long import current_system
+from harness.persistent_volumes import agent_with_volumes, directory_of, volume
 from harness.waiting import eventually
 
 pytestmark = [pytest.mark.ours_only("runs only in the part current-system"), current_system]
@@ -50,3 +51,17 @@ def test_a_task_on_the_bridge_is_reachable_at_its_address_and_its_mapped_port(ag
         lambda: all(direct.open(f"http://{one}/", timeout=5).read() == b"served\n" for one in (address, f"{GATEWAY}:31000")), 30, "the task responds"
     )
     agent.kill(name)
+
+
+@pytest.mark.parametrize("client", ["podman", "docker"])
+def test_rows_are_kept_at_a_volume_of_the_image_also_behind_a_link(agent, client):
+    socket = agent.agent.flags["docker_socket"]
+    changes = ['VOLUME ["/db/data", "/var/lib/link"]']
+    dockerd.make_image("declares", changes=changes, socket=socket, empty=["db/data/seed", "db/other/"], links=[("var/lib/link", "/db/other")])
+    info = {"type": "DOCKER", "docker": {"image": "declares"}, "volumes": [{"host_path": "data", "container_path": "/db", "mode": "RW"}]}
+
+    flags = {"containerizers": "docker", "docker": client, "docker_socket": socket, "docker_kill_orphans": "false"}
+    with agent_with_volumes("a", **flags) as own:
+        own.run("touch /db/data/1 /var/lib/link/2", info, resources=(volume(),))
+        top = directory_of(own)
+        assert {str(path.relative_to(top)) for path in top.glob("*/*")} == {"data/seed", "data/1", "other/2"}

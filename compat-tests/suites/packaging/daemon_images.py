@@ -238,8 +238,7 @@ def test_an_agent_names_the_option_that_its_container_lacks(archive):
 
         machine.run("cp compose.yaml /usr/share/doc")
         edit("s/:rshared//")
-        assert run("empty", create=True)["state"] == "TASK_FINISHED"
-        assert "is not mounted" in site.log("empty", "stderr") and "rshared" in site.log("empty", "stderr")
+        assert "-v DIR:DIR:rshared" in run("empty", create=True)["message"]
 
         edit("")
         assert (run("kept")["state"], site.rows()) == ("TASK_FINISHED", ["kept"])

@@ -212,12 +212,9 @@ def test_a_parent_of_the_images_volume_keeps_the_data_or_is_found_out(site, cont
     start = site.start_command(containerizer)
     site.run(start.replace(f"pg-data:{database.DATA}", "pg-data:/var/lib/postgresql"))
 
-    if containerizer == "mesos":
+    if containerizer == "mesos" or site.target == "ours":
         site.wait_for("1/1 healthy")
         assert (site.volume / "data/PG_VERSION").exists()
-    elif site.target == "ours":
-        site.wait_for(f"cannot be mounted at '{database.DATA}'")
-        assert "is running" not in site.sees("")
     else:
         # Apache's agent runs the task, so the guide's check must find no file.
         site.wait_for("1/1 healthy")

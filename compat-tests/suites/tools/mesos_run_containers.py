@@ -137,21 +137,21 @@ def test_an_imported_docker_app_gets_its_ports_and_their_variables(start, tmp_pa
 
 
 @pytest.mark.ours_only("Apache's agent does not look at the image's VOLUMEs")
-def test_a_task_fails_if_a_volume_of_the_image_covers_its_empty_volume(start):
+def test_a_task_keeps_its_files_at_a_volume_of_the_image(start):
     mesos = start()
     mesos("volume create pg --agent node1 --role db --size 10")
     links = [("link", "/srv/db")]
     dockerd.make_image("db:1", changes=["VOLUME /srv/db/data"], empty=["srv/db/data/"], links=links)
     run = "run --containerizer docker --image db:1 --role db --on node1"
 
-    for path in ("/srv/db", "/srv", "/link"):
-        error = mesos(f"{run} -v pg:{path} -- true", status=125)
-        assert "cannot be mounted at '/srv/db/data'" in error and "VOLUME" in error
+    for number, path in enumerate(["/srv/db", "/link"]):
+        mesos(f"{run} -v pg:{path} -- touch /srv/db/data/{number}")
+    assert mesos(f"{run} -v pg:/other -- ls /other/data") == "0\n1\n"
 
     # The image's VOLUME is mounted first, or is elsewhere, or is replaced.
     mesos(f"{run} -v pg:/srv/db/data/below -- touch /srv/db/data/below/1")
     mesos(f"{run} -v pg:/other -- touch /other/2")
-    assert mesos(f"{run} -v pg:/srv/db/data -- ls /srv/db/data") == "1\n2\n"
+    assert mesos(f"{run} -v pg:/srv/db/data -- ls /srv/db/data") == "1\n2\ndata\n"
 
 
 @long

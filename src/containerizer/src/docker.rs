@@ -27,8 +27,9 @@ pub(crate) mod resources;
 mod scope;
 mod stop;
 mod unprivileged;
+mod unstarted;
 pub(crate) mod user;
-mod volumes;
+pub(crate) mod volumes;
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -128,7 +129,7 @@ pub(crate) struct Facts {
     pub orphaned_executor: Option<String>,
     /// Parameters of `docker run` that the agent adds to those of the framework.
     pub added_parameters: OnceLock<Vec<Parameter>>,
-    /// Those for persistent volumes with an absolute path.
+    /// Those for volumes.
     volume_parameters: OnceLock<Vec<Parameter>>,
     /// Variables that hooks give the task, as a JSON object.
     pub task_environment: OnceLock<String>,

@@ -100,9 +100,16 @@ impl Docker {
         command
     }
 
-    /// As [`Docker::create`], without the image's volumes. Only Podman's client knows this.
-    pub fn create_without_volumes(&self, container: &str, image: &str) -> Vec<String> {
-        self.command(["create", "--image-volume=ignore", "--name", container, image, "true"])
+    /// As [`Docker::create`], with an empty `directory` of the host as the volume `at` one of the image's `volumes`.
+    /// Docker then gives the directory the files, owner and mode that the image has there.
+    pub fn create_filling(&self, name: &str, image: &str, volumes: &[PathBuf], at: &Path, directory: &Path) -> Vec<String> {
+        let others = Vec::from_iter(volumes.iter().filter(|volume| *volume != at));
+        let mut command = self.create(name, image, &others);
+
+        let options = "type=volume,volume-driver=local,volume-opt=type=none,volume-opt=o=bind";
+        let mount = format!("--mount={options},volume-opt=device={},dst={}", directory.display(), at.display());
+        command.insert(self.command(["create"]).len(), mount);
+        command
     }
 
     /// Prints an archive with one file of a container.

@@ -13,6 +13,7 @@ mod container;
 mod end;
 mod limits;
 mod listing;
+mod mounts;
 mod run;
 mod secrets;
 mod session;
@@ -24,6 +25,7 @@ pub use container::{Container, container_id, container_name, is_on_host_network,
 pub use end::End;
 pub use limits::{Limits, Most};
 pub use listing::{Listed, parse_list};
+pub use mounts::{Mount, Origin, clean_path, parse_mounts};
 pub use run::{Run, network::networks_of_status, variables::can_hide};
 pub use secrets::without_secrets;
 pub use session::{Session, configured_user};

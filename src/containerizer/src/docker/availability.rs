@@ -62,14 +62,30 @@ async fn ping(socket: &str) -> Result<(), Unavailable> {
 
 /// With HTTP/1.0, the response has no chunks, and ends with the connection.
 pub(super) async fn ask(socket: &str, method: &str, path: &str) -> Result<String, Unavailable> {
+    send(socket, method, path, "").await
+}
+
+/// As [`ask`], with a body in JSON unless that is empty.
+pub(super) async fn send(
+    socket: &str,
+    method: &str,
+    path: &str,
+    body: &str,
+) -> Result<String, Unavailable> {
     let connected = UnixStream::connect(socket).await;
     let mut stream = connected.map_err(|error| Unavailable::Connect {
         socket: socket.to_owned(),
         error,
     })?;
 
+    let mut request = format!("{method} {path} HTTP/1.0\r\nHost: docker\r\nConnection: close\r\n");
+    if method == "POST" {
+        request += "Content-Type: application/json\r\n";
+        request += &format!("Content-Length: {}\r\n", body.len());
+    }
+    request += &format!("\r\n{body}");
+
     // Any response counts, even if the connection then breaks.
-    let request = format!("{method} {path} HTTP/1.0\r\nHost: docker\r\nConnection: close\r\n\r\n");
     let mut response = Vec::new();
     let _ = stream.write_all(request.as_bytes()).await;
     let _ = stream.take(MAX_RESPONSE).read_to_end(&mut response).await;

@@ -5,6 +5,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use proto::mesos::ContainerInfo;
 use proto::mesos::container_info::DockerInfo;
 use proto::mesos::slave::ContainerConfig;
 
@@ -14,23 +15,30 @@ use super::{Settings, cli};
 use crate::concurrency::blocking::{self, Dependency};
 use crate::concurrency::queues::{self, Queue};
 
-/// The pauses before the retries of `docker inspect`.
-const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(1500)];
+/// The pauses before the retries of `docker inspect`, and of a look at an image's links.
+pub const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(1500)];
 
 /// What the container is made of: an executor may be in another one than its task says.
-pub fn docker_info(config: &ContainerConfig) -> Option<&DockerInfo> {
+pub fn container_info(config: &ContainerConfig) -> Option<&ContainerInfo> {
     let task = config.task_info.as_ref().and_then(|task| task.container.as_ref());
-    task.or(config.container_info.as_ref())?.docker.as_ref()
+    task.or(config.container_info.as_ref())
 }
 
-/// Comes back when the image is on this machine, with what docker says about it.
-pub async fn pull(settings: &Settings, work_dir: &Path, config: &ContainerConfig) -> Result<Option<Image>, String> {
+pub fn docker_info(config: &ContainerConfig) -> Option<&DockerInfo> {
+    container_info(config)?.docker.as_ref()
+}
+
+/// What docker says about an image, or why it says nothing.
+pub type Inspected = Result<Image, String>;
+
+/// Comes back when the image is on this machine.
+pub async fn pull(settings: &Settings, work_dir: &Path, config: &ContainerConfig) -> Result<Inspected, String> {
     let _span = crate::container::timeline::during(crate::Phase::Pull);
     let Some(info) = docker_info(config) else { return Err("No docker info found in container info".to_owned()) };
     if !info.force_pull_image()
-        && let Some(image) = find(settings, &info.image).await
+        && let Ok(image) = find(settings, &info.image).await
     {
-        return Ok(Some(image));
+        return Ok(Ok(image));
     }
     // Docker itself limits the downloads of different images.
     let _turn = queues::enter(Queue::Pull(&info.image)).await;
@@ -45,14 +53,16 @@ pub async fn pull(settings: &Settings, work_dir: &Path, config: &ContainerConfig
     Ok(find(settings, &info.image).await)
 }
 
-/// Nothing if it is not on this machine, or if the daemon keeps failing. A pull then has the error.
-async fn find(settings: &Settings, image: &str) -> Option<Image> {
+/// Fails if it is not on this machine, or if the daemon keeps failing.
+async fn find(settings: &Settings, image: &str) -> Inspected {
     let mut pauses = RETRY_PAUSES.into_iter();
     loop {
-        match cli::run(settings, &settings.docker.find_image(image)).await {
-            Ok(output) if output.result.is_ok() => return Some(Image::parse(&output.text).unwrap_or_default()),
-            Ok(output) if output.not_found => return None,
-            Ok(_) | Err(_) => tokio::time::sleep(pauses.next()?).await,
+        let output = cli::run(settings, &settings.docker.find_image(image)).await;
+        let is_missing = output.as_ref().is_ok_and(|output| output.not_found);
+        match (output.and_then(|output| output.result.map(|()| output.text)), pauses.next()) {
+            (Ok(text), _) => return Image::parse(&text).ok_or_else(|| "'docker inspect' describes no image".to_owned()),
+            (Err(_), Some(pause)) if !is_missing => tokio::time::sleep(pause).await,
+            (Err(error), _) => return Err(error),
         }
     }
 }

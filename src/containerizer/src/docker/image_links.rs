@@ -6,28 +6,20 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use proto::json::{self, Value};
 
-use super::{Settings, availability, cli};
+use super::image::RETRY_PAUSES;
+use super::unstarted::{TIMEOUT, Unstarted};
+use super::{Settings, availability};
 use crate::error::Error;
 
 const STAT_HEADER: &str = "X-Docker-Container-Path-Stat";
-/// For each response of the daemon.
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The real path of each path.
 pub type Links = BTreeMap<PathBuf, PathBuf>;
-
-/// The result of one probe.
-pub struct Probed {
-    pub links: Links,
-    /// False if Podman may have hidden a link behind a volume. The next probe may do better.
-    pub is_exact: bool,
-}
 
 /// The real path of each of `paths` in the image with that ID. They need not exist. `volumes` are
 /// the paths that the image declares.
@@ -37,8 +29,16 @@ pub async fn resolve(
     volumes: &[PathBuf],
     paths: &[PathBuf],
 ) -> Result<Links, Error> {
-    let probe = probe(settings, image, volumes, paths);
-    settings.links.resolve(image, paths, probe).await
+    let probes = async {
+        for pause in RETRY_PAUSES {
+            match probe(settings, image, volumes, paths).await {
+                Ok(links) => return Ok(links),
+                Err(_) => tokio::time::sleep(pause).await,
+            }
+        }
+        probe(settings, image, volumes, paths).await
+    };
+    settings.links.resolve(image, paths, probes).await
 }
 
 async fn probe(
@@ -46,44 +46,18 @@ async fn probe(
     image: &str,
     volumes: &[PathBuf],
     paths: &[PathBuf],
-) -> Result<Probed, Error> {
-    // With such a name, the next agent removes the container as an orphan if this one does not.
-    let name = docker::container_name(&uuid::Uuid::new_v4().to_string());
-    let is_exact = create(settings, &name, image, volumes).await?;
+) -> Result<Links, Error> {
+    let container = Unstarted::new(settings);
+    container.create(image, volumes).await?;
+    let resolved = resolve_in(&settings.docker.socket, &container.name, paths).await;
 
-    let resolved = resolve_in(&settings.docker.socket, &name, paths).await;
-    tokio::spawn(remove(Arc::clone(settings), name));
-    resolved.map(|links| Probed { links, is_exact })
-}
-
-/// This can hang, so no launch waits for it.
-async fn remove(settings: Arc<Settings>, name: String) {
-    let removed = cli::run(&settings, &settings.docker.remove(&name)).await;
-    if let Err(error) = removed.and_then(|output| output.result) {
-        tracing::warn!("Failed to remove container {name}: {error}");
-    }
-}
-
-/// Returns whether the container is known to show all of the image's links.
-async fn create(
-    settings: &Settings,
-    name: &str,
-    image: &str,
-    volumes: &[PathBuf],
-) -> Result<bool, String> {
-    let docker = &settings.docker;
-    let is_podman = tokio::time::timeout(TIMEOUT, availability::is_podman(&docker.socket)).await;
-
-    // Podman shows a volume instead of the link at its path. Only its own client has this option.
-    if matches!(is_podman, Ok(Ok(true))) {
-        let created = cli::run(settings, &docker.create_without_volumes(name, image)).await?;
-        if created.result.is_ok() {
-            return Ok(true);
+    // The removal can hang, so no launch waits for it.
+    tokio::spawn(async move {
+        if let Err(error) = container.remove().await {
+            tracing::warn!("Failed to remove container {}: {error}", container.name);
         }
-    }
-
-    let created = cli::run(settings, &docker.create(name, image, volumes)).await?;
-    created.result.map(|()| matches!(is_podman, Ok(Ok(false))))
+    });
+    resolved
 }
 
 async fn resolve_in(socket: &str, container: &str, paths: &[PathBuf]) -> Result<Links, Error> {

@@ -1,20 +1,26 @@
-//! Finds the anonymous volumes that Docker mounts over a container's persistent volumes.
+//! Keeps the anonymous volumes of an image's `VOLUME`s from hiding a container's lasting data.
 //!
-//! Docker makes one at each path that the image declares with `VOLUME`, unless another volume has
-//! exactly that path. It mounts the paths with fewer names first, and follows the image's links.
+//! At a launch, [`backing`] puts a persistent volume's own directory in the place of an anonymous
+//! volume. Other hidden data fails the launch. A running container is only reported.
 
-use std::collections::BTreeMap;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use proto::json::{self, Value};
-use proto::mesos::Resource;
-use proto::mesos::slave::ContainerConfig;
+use docker::{Mount, Origin, clean_path};
+use proto::mesos::Parameter;
 
-use super::{Settings, Target, cli, image_links};
+use super::image::Inspected;
+use super::image_links::{self, Links};
+use super::volumes::backing::{self, Backing};
+use super::volumes::layout::{Data, Layout};
+use super::volumes::obstacle::DockerObstacle;
+use super::volumes::sources::keeps_data;
+use super::{Settings, Target, cli};
 use crate::Config;
-use crate::placement::{Obstacle, Placement, Placements, asked_path, site};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::error::Error;
+use crate::placement::{Obstacle, Placement, Placements, Skipped};
 
 /// Between two attempts, while the Docker daemon is down.
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
@@ -22,231 +28,226 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 /// The `VOLUME`s of an image.
 #[derive(Debug, Default)]
 pub struct Declared {
-    image: String,
-    volumes: Vec<PathBuf>,
-    /// Those of `volumes` at which the container gets an anonymous volume.
-    paths: Vec<PathBuf>,
-    /// Names in the sandbox, each with the absolute path at which Docker mounts it again.
-    mappings: Vec<(String, PathBuf)>,
+    pub(super) image: String,
+    /// Sorted, so that each comes before those below it.
+    pub(super) paths: Vec<PathBuf>,
+    /// Why they are unknown.
+    error: Option<String>,
 }
 
 impl Declared {
-    pub fn new(image: &str, paths: &[String]) -> Declared {
-        let paths = paths.iter().map(|path| Path::new("/").join(path));
-        let paths = paths.filter(|path| !path.components().any(|one| one == Component::ParentDir));
-        let paths: Vec<PathBuf> = paths.map(|path| path.components().collect()).collect();
+    pub(super) fn of(image: Inspected) -> Declared {
+        match image {
+            Ok(image) => Declared::new(image.id, image.volumes.iter().map(clean_path).collect()),
+            Err(error) => Declared {
+                error: Some(error),
+                ..Declared::default()
+            },
+        }
+    }
+
+    fn new(image: String, mut paths: Vec<PathBuf>) -> Declared {
+        paths.sort();
+        paths.dedup();
         Declared {
-            image: image.to_owned(),
-            volumes: paths.clone(),
+            image,
             paths,
-            mappings: Vec::new(),
+            error: None,
         }
     }
-
-    /// Also guards the paths to which a task of `mesos run` maps its persistent volumes. Such tasks
-    /// of other frameworks run on Apache Mesos, and so must not fail here.
-    pub fn with_mappings_of(mut self, config: &ContainerConfig) -> Declared {
-        let task = config
-            .task_info
-            .iter()
-            .filter(|task| launch::mesos_run::has_launched(task));
-        let volumes = task
-            .flat_map(|task| &task.container)
-            .flat_map(|info| &info.volumes);
-        self.mappings = volumes
-            .filter_map(|one| Some((one.host_path.clone()?, PathBuf::from(&one.container_path))))
-            .collect();
-        self
-    }
-
-    /// Leaves out those at which the container has other volumes.
-    pub fn except(mut self, mount_points: &[PathBuf]) -> Declared {
-        self.paths.retain(|path| !mount_points.contains(path));
-        self
-    }
 }
 
-/// Where the container sees a persistent volume.
-struct View<'a> {
-    volume: &'a Resource,
-    /// Docker mounts the volume there, or the sandbox that has it.
-    mount_point: PathBuf,
-    /// Empty unless the volume is in the sandbox.
-    below: PathBuf,
-}
-
-impl View<'_> {
-    /// With equally many names, Docker's order is random.
-    fn may_precede(&self, declared: &Path) -> bool {
-        self.mount_point.iter().count() <= declared.iter().count()
-    }
-
-    /// The directory in the volume that an anonymous volume hides. Empty for the whole volume.
-    fn hidden_part(&self, declared: &Path, links: &BTreeMap<PathBuf, PathBuf>) -> Option<PathBuf> {
-        let part = |mount_point: &Path, declared: &Path| {
-            let path = mount_point.join(&self.below);
-            let is_above = path.starts_with(declared).then_some(Path::new(""));
-            Some(declared.strip_prefix(path).ok().or(is_above)?.to_owned())
-        };
-
-        // The image's links below the mount point are hidden, so the plain paths come first.
-        part(&self.mount_point, declared)
-            .or_else(|| part(links.get(&self.mount_point)?, links.get(declared)?))
-    }
-
-    fn covered_at(&self, declared: &Path, part: PathBuf) -> Option<Placement> {
-        let mut resource = self.volume.clone();
-        resource.disk.as_mut()?.volume.as_mut()?.container_path = declared.to_str()?.to_owned();
-        Some(Placement::new(resource, Err(Obstacle::ImageVolume(part))))
-    }
-}
-
-fn views<'a>(agent: &Config, placements: &'a [Placement]) -> Vec<View<'a>> {
-    let sandbox = &agent.sandbox_directory;
-    let mounted = placements.iter().filter(|one| one.place.is_ok());
-    let views = mounted.filter_map(|one| {
-        let target = site::Target::parse(asked_path(&one.resource), Some(sandbox));
-        let (mount_point, below) = match target.ok()? {
-            site::Target::Image(path) => (path.into(), PathBuf::new()),
-            site::Target::Sandbox(path) => (sandbox.clone(), path.into()),
-        };
-        Some(View {
-            volume: &one.resource,
-            mount_point,
-            below,
-        })
-    });
-    views.collect()
-}
-
-fn mapped_views<'a>(declared: &Declared, placements: &'a [Placement]) -> Vec<View<'a>> {
-    let views = declared.mappings.iter().filter_map(|(name, path)| {
-        let mapped = placements
-            .iter()
-            .find(|one| one.place.as_ref() == Ok(name))?;
-        Some(View {
-            volume: &mapped.resource,
-            mount_point: path.clone(),
-            below: PathBuf::new(),
-        })
-    });
-    views.collect()
-}
-
-/// What Docker's anonymous volumes do to a container's persistent ones.
+/// What the image's `VOLUME`s change in a launch.
 #[derive(Default)]
-pub struct Covered {
-    /// One for each hidden part of a volume.
-    pub parts: Vec<Placement>,
-    /// Set if further parts may be hidden.
-    pub doubt: Option<String>,
+pub(super) struct Outcome {
+    /// For `docker run`.
+    pub parameters: Vec<Parameter>,
+    /// One for each part of a persistent volume that stays hidden.
+    pub placements: Vec<Placement>,
+    /// The same for other volumes.
+    pub skipped: Vec<Skipped>,
+    pub notes: Vec<String>,
 }
 
-/// Looks into the image only if one of its volumes can be mounted after a persistent one.
-pub async fn covered(
-    agent: &Config,
-    settings: &Arc<Settings>,
-    placements: &[Placement],
-    declared: Declared,
-) -> Covered {
-    let mut views = views(agent, placements);
-    views.extend(mapped_views(&declared, placements));
-    let mount_points = Vec::from_iter(views.iter().map(|view| view.mount_point.clone()));
-    let Declared {
-        image,
-        volumes,
-        mut paths,
-        ..
-    } = declared.except(&mount_points);
+impl Outcome {
+    fn hide(&mut self, data: &Data, path: &Path, obstacle: DockerObstacle) {
+        let Some(mut volume) = data.persistent_volume().cloned() else {
+            return self.skip(path, obstacle);
+        };
 
-    paths.retain(|path| views.iter().any(|view| view.may_precede(path)));
-    if paths.is_empty() {
-        return Covered::default();
+        if let Some(asked) = volume.disk.as_mut().and_then(|disk| disk.volume.as_mut()) {
+            asked.container_path = path.display().to_string();
+        }
+        let place = Err(Obstacle::Docker(obstacle));
+        self.placements.push(Placement::new(volume, place));
     }
 
-    let asked = [&paths[..], &mount_points].concat();
-    let links = image_links::resolve(settings, &image, &volumes, &asked).await;
-    let doubt = links.as_ref().err().map(|error| {
-        format!(
-            "The agent cannot read the image's symbolic links: {error}. If one leads a VOLUME of \
-             the image to a persistent volume, data written there is not kept."
-        )
-    });
-    let links = links.unwrap_or_default();
+    fn skip(&mut self, path: &Path, obstacle: DockerObstacle) {
+        self.skipped.push(Skipped {
+            path: path.display().to_string(),
+            obstacle: Obstacle::Docker(obstacle),
+        });
+    }
 
-    let mut parts = Vec::new();
-    for view in &views {
-        for path in paths.iter().filter(|path| view.may_precede(path)) {
-            let part = view.hidden_part(path, &links);
-            parts.extend(part.and_then(|part| view.covered_at(path, part)));
+    /// The agent does not know whether a `VOLUME` hides any of the data `at_risk`.
+    fn doubt(
+        &mut self,
+        at_risk: &[(&Mount, Data)],
+        cause: &str,
+        is_strict: bool,
+    ) -> Result<(), Error> {
+        let is_persistent = |(_, data): &(&Mount, Data)| data.persistent_volume().is_some();
+        if is_strict && at_risk.iter().any(is_persistent) {
+            return Err(Error::refused(format!(
+                "A VOLUME of the image may hide a persistent volume. {cause}. Check the agent's \
+                 access to Docker, and launch the task again"
+            )));
+        }
+
+        // Host paths are common, also for tasks that keep nothing, so these tasks start.
+        if !at_risk.is_empty() {
+            self.notes.push(format!(
+                "{cause}. If a VOLUME of the image hides one of the task's volumes, data written \
+                 there is not kept."
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Looks into the image only if one of the `anonymous` volumes can be mounted after lasting data.
+async fn resolve_links(
+    settings: &Arc<Settings>,
+    layout: &Layout,
+    declared: &Declared,
+    anonymous: &[&PathBuf],
+) -> Result<Links, Error> {
+    let mut asked = Vec::new();
+    for path in anonymous {
+        for (mount, _) in layout.at_risk(path) {
+            asked.extend([path.to_path_buf(), mount.at.clone()]);
         }
     }
-    Covered { parts, doubt }
+    asked.sort();
+    asked.dedup();
+
+    if asked.is_empty() {
+        return Ok(Links::new());
+    }
+    image_links::resolve(settings, &declared.image, &declared.paths, &asked).await
 }
 
-/// Finds the covered parts again after a restart. That only warns, so nothing waits for it.
+/// If the agent cannot examine the image, a launch that `is_strict` fails for a persistent volume.
+pub(super) async fn at_launch(
+    target: Target,
+    layout: Layout,
+    declared: Declared,
+    backing: Backing,
+    is_strict: bool,
+) -> Result<Outcome, Error> {
+    let mut outcome = Outcome::default();
+    if let Some(error) = &declared.error {
+        let cause = format!("The agent cannot inspect the image: {error}");
+        outcome.doubt(&layout.lasting_data(), &cause, is_strict)?;
+        return Ok(outcome);
+    }
+
+    let paths = declared.paths.iter();
+    let anonymous = Vec::from_iter(paths.filter(|path| layout.mount_at(path).is_none()));
+    let links = match resolve_links(&target.settings, &layout, &declared, &anonymous).await {
+        Ok(links) => links,
+        Err(error) => {
+            let at_risk = Vec::from_iter(anonymous.iter().flat_map(|path| layout.at_risk(path)));
+            let cause = format!("The agent cannot read the image's symbolic links: {error}");
+            outcome.doubt(&at_risk, &cause, is_strict)?;
+            Links::new()
+        }
+    };
+
+    for path in anonymous {
+        for data in layout.hidden_by(path, &links) {
+            let obstacle = match &data {
+                Data::Part(root, part) => {
+                    match backing::back(&target, &backing, &declared, root, part, path).await {
+                        Ok(parameter) => {
+                            outcome.parameters.push(parameter);
+                            continue;
+                        }
+                        Err(error) => DockerObstacle::NotBacked(error.into()),
+                    }
+                }
+                Data::Host(source) if !host_keeps_data(source).await? => continue,
+                Data::Host(_) | Data::Around(_) | Data::Named => DockerObstacle::ImageVolume,
+            };
+            outcome.hide(&data, path, obstacle);
+        }
+    }
+    Ok(outcome)
+}
+
+async fn host_keeps_data(path: &Path) -> Result<bool, Error> {
+    let (dependency, path) = (Dependency::file_system(path), path.to_owned());
+    blocking::run_as("prepare", dependency, move || keeps_data(&path)).await
+}
+
+/// Finds what is hidden in a container from before a restart. That only warns, so nothing waits.
 pub fn recover(agent: &Arc<Config>, target: &Target, placements: &Arc<Placements>) {
     let known = placements.get().unwrap_or_default();
-    if views(agent, &known).is_empty() {
-        return;
-    }
-
     let (agent, target) = (Arc::clone(agent), target.clone());
     let placements = Arc::downgrade(placements);
+
     tokio::spawn(async move {
-        let declared = declared_by_container(&target, &placements).await;
-        let covered = covered(&agent, &target.settings, &known, declared).await;
+        let Some((image, mounts)) = inspect(&target, &placements).await else {
+            return;
+        };
+        let layout = Layout::new(&agent.work_dir, &agent.sandbox_directory, mounts, &known);
+        let outcome = hidden_in(&target, &layout, image).await;
         if let Some(placements) = placements.upgrade() {
-            placements.add(covered.parts);
+            placements.add(outcome.placements);
+            placements.add_skipped(outcome.skipped);
         }
     });
 }
 
-/// Retries as long as the agent has the container, which owns the `placements`.
-async fn declared_by_container(target: &Target, placements: &Weak<Placements>) -> Declared {
+async fn hidden_in(target: &Target, layout: &Layout, image: String) -> Outcome {
+    let mounts = layout.mounts.iter();
+    let anonymous = mounts.filter(|mount| mount.origin == Origin::Anonymous);
+    let declared = Declared::new(image, anonymous.map(|mount| mount.at.clone()).collect());
+    let anonymous = Vec::from_iter(&declared.paths);
+
+    let links = resolve_links(&target.settings, layout, &declared, &anonymous).await;
+    let links = links.unwrap_or_else(|error| {
+        let id = &target.id;
+        tracing::warn!("Failed to read the symbolic links in the image of container {id}: {error}");
+        Links::new()
+    });
+
+    let mut outcome = Outcome::default();
+    for path in anonymous {
+        for data in layout.hidden_by(path, &links) {
+            let obstacle = DockerObstacle::AnonymousVolume(target.facts.name.clone(), path.clone());
+            if target.facts.command_task {
+                outcome.hide(&data, path, obstacle);
+            } else {
+                // No task asks for this path itself, and the executor's later tasks must fail too.
+                outcome.skip(path, obstacle);
+            }
+        }
+    }
+    outcome
+}
+
+/// The container's image and mounts. Retries as long as the agent has the container, which owns
+/// the `placements`.
+async fn inspect(target: &Target, placements: &Weak<Placements>) -> Option<(String, Vec<Mount>)> {
     let inspect = target.settings.docker.inspect(&target.facts.name);
     while placements.strong_count() > 0 {
         match cli::ask(&target.settings, &inspect).await {
             Ok(output) if output.result.is_ok() || output.not_found => {
-                return parse_container(&output.text).unwrap_or_default();
+                return docker::parse_mounts(&output.text);
             }
             Ok(_) | Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
         }
     }
-    Declared::default()
-}
-
-fn text<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
-    match object {
-        Value::Object(members) => match members.get(name)? {
-            Value::String(text) => Some(text),
-            _ => None,
-        },
-        _ => None,
-    }
-}
-
-fn parse_container(inspected: &str) -> Option<Declared> {
-    let Value::Array(found) = json::parse_value(inspected.as_bytes()).ok()? else {
-        return None;
-    };
-    let container @ Value::Object(members) = found.first()? else {
-        return None;
-    };
-    let Value::Array(mounts) = members.get("Mounts")? else {
-        return None;
-    };
-
-    let anonymous = mounts.iter().filter(|mount| is_anonymous(mount));
-    let paths = anonymous.filter_map(|mount| text(mount, "Destination").map(str::to_owned));
-    Some(Declared::new(
-        text(container, "Image")?,
-        &Vec::from_iter(paths),
-    ))
-}
-
-/// Docker and Podman name such a volume with 64 hexadecimal digits.
-fn is_anonymous(mount: &Value) -> bool {
-    let name = text(mount, "Name").unwrap_or_default();
-    name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit())
+    None
 }

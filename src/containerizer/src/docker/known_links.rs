@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-use super::image_links::{Links, Probed};
+use super::image_links::Links;
 use crate::error::Error;
 
 /// How long a launch waits for the probe of another. `docker create` has no timeout, and one call
@@ -84,7 +84,7 @@ impl KnownLinks {
         &self,
         image: &str,
         paths: &[PathBuf],
-        probe: impl Future<Output = Result<Probed, Error>>,
+        probe: impl Future<Output = Result<Links, Error>>,
     ) -> Result<Links, Error> {
         let question = Question {
             image: image.to_owned(),
@@ -100,16 +100,14 @@ impl KnownLinks {
                     return Ok(links);
                 }
 
-                // A launch whose probe fails can lose data, so it does not inherit a failure.
+                // A failed probe can fail the task, so a launch does not inherit a failure.
                 None
             }
         };
 
-        let probed = probe.await?;
-        if probed.is_exact {
-            self.lock().remember(image, &probed.links);
-        }
-        Ok(probed.links)
+        let links = probe.await?;
+        self.lock().remember(image, &links);
+        Ok(links)
     }
 
     fn turn<'a>(&'a self, question: &'a Question) -> Turn<'a> {

@@ -9,14 +9,16 @@ use std::time::Instant;
 use proto::mesos::slave::ContainerConfig;
 
 use super::executor::Start;
-use super::image_volumes::{self, Covered, Declared};
-use super::{Settings, Target, gpus, image, stop, unprivileged, user, volumes};
+use super::image_volumes::{self, Declared, Outcome};
+use super::volumes::backing::Backing;
+use super::volumes::layout::Layout;
+use super::{Target, gpus, image, stop, unprivileged, user, volumes};
 use crate::concurrency::blocking::{self, Dependency};
-use crate::concurrency::queues;
+use crate::concurrency::queues::{self, Job};
 use crate::container::Launch;
 use crate::isolator::Operation;
 use crate::isolators::volume_paths;
-use crate::placement::Placement;
+use crate::steps::volume_admission;
 use crate::steps::volumes::admit_container;
 use crate::{Config, hooks, secrets};
 
@@ -68,7 +70,7 @@ pub async fn pull(agent: &Config, target: &Target, launch: &mut Launch) -> Resul
             pulled?
         }
     };
-    if let (Some(image), Some(info)) = (&image, image::docker_info(config)) {
+    if let (Ok(image), Some(info)) = (&image, image::docker_info(config)) {
         if agent.gpus.is_some() {
             launch.image = gpus::image_config(target, config, image).await;
         }
@@ -83,11 +85,7 @@ pub async fn pull(agent: &Config, target: &Target, launch: &mut Launch) -> Resul
             );
         }
     }
-    if let Some(image) = image {
-        launch.image_volumes = Declared::new(&image.id, &image.volumes)
-            .with_mappings_of(config)
-            .except(&volumes::other_mount_points(agent, config));
-    }
+    launch.image_volumes = Declared::of(image);
     hooks::launch::post_fetch(&agent.modules.hooks, &target.id, config).await
 }
 
@@ -103,7 +101,7 @@ pub async fn prepare(
         std::mem::take(&mut launch.image),
     );
     let of_tasks = launch.request.task_volumes.clone();
-    let docker = Arc::clone(&target.settings);
+    let container = target.clone();
     let dependency = volume_paths::dependency(&agent.work_dir, Operation::Prepare(&config));
     let acquire = move || {
         settings
@@ -111,37 +109,46 @@ pub async fn prepare(
             .iter()
             .try_for_each(|gpus| gpus::allocate(gpus, &target, &config, &image))?;
         crate::isolators::host_paths::Creatable::new(&settings).mark_writable(&config);
-        let placed = volumes::mount(&settings, &target, &config, &of_tasks)?;
-        Ok::<_, String>(placed)
+        let mounted = volumes::mount(&settings, &target, &config, &of_tasks)?;
+        Ok::<_, String>(mounted)
     };
-    let mut placed = blocking::run_as("prepare", dependency, acquire).await??;
+    let volumes::Mounted {
+        mut placed,
+        mut parameters,
+        layout,
+        backing,
+    } = blocking::run_as("prepare", dependency, acquire).await??;
 
     let declared = std::mem::take(&mut launch.image_volumes);
-    let covered = find_covered(agent, docker, placed.placements.clone(), declared).await?;
-    placed.placements.extend(covered.parts);
-    placed.notes.extend(covered.doubt);
+    let is_strict = volume_admission::is_strict(&launch.request.config);
+    let outcome = examine_image(&container, layout, declared, backing, is_strict).await?;
+    placed.placements.extend(outcome.placements);
+    placed.skipped.extend(outcome.skipped);
+    placed.notes.extend(outcome.notes);
+    parameters.extend(outcome.parameters);
+    container.facts.volume_parameters.get_or_init(|| parameters);
     Ok(admit_container(agent, launch, placed).await?)
 }
 
-/// A kill does not wait for Docker. The search then goes on, to remove the container that it uses.
+/// A kill does not wait for Docker. The work then goes on, to remove the containers that it uses.
 ///
-/// The launch counts as queued meanwhile. Docker copies the files of each `VOLUME` for that
-/// container, and no timeout limits the same work for the task's own.
-async fn find_covered(
-    agent: &Arc<Config>,
-    settings: Arc<Settings>,
-    placements: Vec<Placement>,
+/// The launch counts as queued meanwhile. Docker can copy the files of a `VOLUME` for those
+/// containers, and no timeout limits the same work for the task's own.
+async fn examine_image(
+    target: &Target,
+    layout: Layout,
     declared: Declared,
-) -> Result<Covered, String> {
-    if placements.is_empty() {
-        return Ok(Covered::default());
+    backing: Backing,
+    is_strict: bool,
+) -> Result<Outcome, String> {
+    if layout.lasting_data().is_empty() {
+        return Ok(Outcome::default());
     }
 
-    let agent = Arc::clone(agent);
-    let search =
-        async move { image_volumes::covered(&agent, &settings, &placements, declared).await };
+    let work = image_volumes::at_launch(target.clone(), layout, declared, backing, is_strict);
+    let work = tokio::spawn(Job::shared().run(work));
     tokio::select! {
-        covered = queues::wait(tokio::spawn(search)) => covered.map_err(|error| error.to_string()),
+        outcome = queues::wait(work) => Ok(outcome.map_err(|error| error.to_string())??),
         () = queues::cancelled() => Err("Container destroyed while examining its image".to_owned()),
     }
 }

@@ -1,15 +1,29 @@
 //! The persistent volumes of a Docker container. They are mounted in the sandbox, which Docker
 //! mounts recursively when it starts the container. No later change reaches the container.
+//!
+//! | Module | Job |
+//! |---|---|
+//! | `layout` | Which data the container has at which path, and what a `VOLUME` hides |
+//! | `backing` | A persistent volume's directory in the place of an anonymous volume |
+//! | `sources` | Volumes with a `source`, such as HOST_PATH |
+//! | `obstacle` | Why the container lacks a volume, and the remedy |
 
-use std::cell::LazyCell;
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+pub(super) mod backing;
+pub(super) mod layout;
+pub(crate) mod obstacle;
+pub(super) mod sources;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use linux::mounts::{self, Mount};
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{Parameter, Resource};
 
-use super::{Target, executor, image};
+use self::backing::Backing;
+use self::layout::{Layout, own_directory};
+use self::obstacle::DockerObstacle;
+use super::{Target, executor, image, unprivileged};
 use crate::Config;
 use crate::error::Error;
 use crate::files::sandbox;
@@ -25,9 +39,23 @@ use crate::steps::volumes::{self, Placed};
 const MAY_NOT_MOUNT: &str = "The agent must run as root to mount. If it runs in a container, start \
     that with --cap-add=SYS_ADMIN, --security-opt=apparmor=unconfined and -v DIR:DIR:rshared for \
     its --work_dir";
-const MAY_BE_UNSEEN: &str = "The agent cannot tell whether the Docker daemon sees its mounts. If \
-    it does not, the data of persistent volumes is not kept. If the agent runs in a container, \
-    start that with --pid=host, and with -v DIR:DIR:rshared for its --work_dir.";
+
+/// The volumes of a new container, before its image's `VOLUME`s are known.
+pub struct Mounted {
+    pub placed: Placed,
+    /// For `docker run`.
+    pub parameters: Vec<Parameter>,
+    pub layout: Layout,
+    pub backing: Backing,
+}
+
+/// The `mesos-docker-executor` of Apache Mesos accepts no options for `docker run`. Blocks.
+pub fn has_foreign_executor(agent: &Config, target: &Target) -> bool {
+    let program = agent.launcher_dir.join(executor::PROGRAM);
+    target.facts.command_task
+        && target.settings.mesos_image.is_none()
+        && helper::Program::at(&program).is_ok_and(|one| !one.takes_parameters)
+}
 
 /// The absolute paths at which Docker cannot mount the container's volumes. What the image has at
 /// a path plays no part. Blocks.
@@ -36,11 +64,6 @@ fn obstacles(agent: &Config, target: &Target, config: &ContainerConfig) -> Docke
     let Some(info) = image::docker_info(config) else {
         return obstacles;
     };
-
-    // The `mesos-docker-executor` of Apache Mesos accepts no options for `docker run`.
-    let program = agent.launcher_dir.join(executor::PROGRAM);
-    let is_foreign =
-        LazyCell::new(|| helper::Program::at(&program).is_ok_and(|one| !one.takes_parameters));
 
     for volume in persistent(&config.resources) {
         let parsed = site::Target::parse(asked_path(volume), Some(&agent.sandbox_directory));
@@ -54,8 +77,8 @@ fn obstacles(agent: &Config, target: &Target, config: &ContainerConfig) -> Docke
         } else if target.settings.mesos_image.is_some() {
             // That image can have any executor, and the agent's paths need not be Docker's.
             impossible("an absolute path does not work with --docker_mesos_image")
-        } else if target.facts.command_task && *is_foreign {
-            impossible("the Docker executor in --launcher_dir is of another release")
+        } else if has_foreign_executor(agent, target) {
+            Obstacle::Docker(DockerObstacle::ForeignExecutor)
         } else if info.parameters.iter().any(|one| may_mount_near(one, &path)) {
             Obstacle::OtherVolume
         } else {
@@ -72,46 +95,22 @@ fn impossible(reason: &str) -> Obstacle {
 
 /// Whether an option of `docker run` may mount something at `path`, above it or below it.
 fn may_mount_near(parameter: &Parameter, path: &str) -> bool {
-    parameter.key == "volumes-from" || mount_point(parameter).is_some_and(|at| overlap(at, path))
+    let mount = docker::Mount::of_parameter(parameter);
+    mounts_anywhere(parameter) || mount.is_some_and(|mount| overlap(mount.at, path))
 }
 
-/// Where an option of `docker run` mounts something.
-fn mount_point(parameter: &Parameter) -> Option<&str> {
-    let value = parameter.value.as_str();
-    match parameter.key.as_str() {
-        "volume" => value.split(':').nth(1).or(Some(value)),
-        "tmpfs" => value.split(':').next(),
-        "mount" => value.split(',').find_map(|field| {
-            let (key, value) = field.split_once('=')?;
-            matches!(key, "target" | "dst" | "destination").then_some(value)
-        }),
-        _ => None,
-    }
+fn mounts_anywhere(parameter: &Parameter) -> bool {
+    parameter.key == "volumes-from"
 }
 
-/// Where the container has its sandbox, and the volumes that are not persistent ones.
-pub fn other_mount_points(agent: &Config, config: &ContainerConfig) -> Vec<PathBuf> {
-    let of_task = config.task_info.iter().flat_map(|task| &task.container);
-    let infos = of_task.chain(&config.container_info);
-    let volumes = infos.flat_map(|info| &info.volumes);
-    let volumes = volumes.map(|volume| volume.container_path.as_str());
-
-    let options = image::docker_info(config).into_iter();
-    let options = options.flat_map(|info| &info.parameters);
-
-    let paths = volumes.chain(options.filter_map(mount_point));
-    let paths = paths.map(|path| agent.sandbox_directory.join(path));
-    paths.chain([agent.sandbox_directory.clone()]).collect()
-}
-
-/// Mounts the volumes in the sandbox, and adds those with an absolute path to the options of
-/// `docker run`. Blocks.
+/// Mounts the persistent volumes in the sandbox, and finds the options of `docker run` for the
+/// volumes that Docker does not get from there. Blocks.
 pub fn mount(
     agent: &Config,
     target: &Target,
     config: &ContainerConfig,
     of_tasks: &[Resource],
-) -> Result<Placed, Error> {
+) -> Result<Mounted, Error> {
     let obstacles = obstacles(agent, target, config);
     let site = volumes::site(agent, config, Some(&obstacles));
     let mut placements = placement::executor::at_launch(&site, of_tasks)?;
@@ -127,34 +126,98 @@ pub fn mount(
         }
     }
 
-    let notes = check_sight(agent, target, &site, &mut placements)?;
-
     let staged = placement::executor::staged_for_image(&site, &placements).into_iter();
     let parameters = staged.filter_map(|(one, path)| parameter(agent, &one.resource, &path));
-    let parameters = parameters.collect();
-    target.facts.volume_parameters.get_or_init(|| parameters);
+    let mut parameters = Vec::from_iter(parameters);
 
-    Ok(Placed {
-        notes,
-        ..Placed::of_executor(&site, placements)
+    match sight(agent, target, &site, &placements)? {
+        Sight::Sees => {}
+        Sight::Misses => take_out(agent, config, &mut placements, &Obstacle::Unseen)?,
+        Sight::Unknown => match bypass_sandbox(agent, target, config, &placements) {
+            Ok(direct) => parameters.extend(direct),
+            Err(error) => {
+                let obstacle = Obstacle::Docker(DockerObstacle::MayBeUnseen(error.into()));
+                take_out(agent, config, &mut placements, &obstacle)?;
+            }
+        },
+    }
+
+    let mut layout = layout(agent, config, &placements);
+    layout.add(
+        target
+            .facts
+            .added_parameters
+            .get()
+            .map_or(&[], Vec::as_slice),
+    );
+    layout.add(&parameters);
+
+    let backing = choose_backing(agent, target, config, &placements)?;
+    let mut placed = Placed::of_executor(&site, placements);
+    let of_sources = sources::provide(agent, target, config, &layout, &mut placed)?;
+    layout.add(&of_sources);
+    parameters.extend(of_sources);
+    placed.skipped.extend(sources::indirect(&layout));
+
+    Ok(Mounted {
+        placed,
+        parameters,
+        layout,
+        backing,
     })
 }
 
-/// Takes the volumes out of the sandbox if Docker is proven not to see them there, and returns a
-/// warning if that is unknown. Docker gets a volume with an absolute path from its own directory.
-fn check_sight(
+/// Without the options that the agent adds.
+fn layout(agent: &Config, config: &ContainerConfig, placements: &[Placement]) -> Layout {
+    let (sandbox, mapped) = (Path::new(&config.directory), &agent.sandbox_directory);
+    let info = image::container_info(config);
+    let mounts = info.map(|info| docker::Mount::all_of(info, sandbox, mapped));
+    Layout::new(
+        &agent.work_dir,
+        mapped,
+        mounts.unwrap_or_default(),
+        placements,
+    )
+}
+
+fn choose_backing(
+    agent: &Config,
+    target: &Target,
+    config: &ContainerConfig,
+    placements: &[Placement],
+) -> Result<Backing, Error> {
+    let Some(info) = image::docker_info(config).filter(|_| !placements.is_empty()) else {
+        return Ok(Backing::Unfilled);
+    };
+
+    Ok(if info.parameters.iter().any(mounts_anywhere) {
+        Backing::Impossible("the parameter 'volumes-from' may have other data there".to_owned())
+    } else if has_foreign_executor(agent, target) {
+        Backing::Impossible(DockerObstacle::ForeignExecutor.to_string())
+    } else if unprivileged::user(&target.settings, config)?.is_some() {
+        Backing::Unfilled
+    } else {
+        Backing::Filled
+    })
+}
+
+/// Docker gets a volume with an absolute path from its own directory instead.
+fn is_in_sandbox(agent: &Config, placement: &Placement) -> bool {
+    let asked = asked_path(&placement.resource);
+    let asked = site::Target::parse(asked, Some(&agent.sandbox_directory));
+    placement.place.is_ok() && !matches!(asked, Ok(site::Target::Image(_)))
+}
+
+/// Whether Docker sees the volumes in the sandbox.
+fn sight(
     agent: &Config,
     target: &Target,
     site: &Site<'_>,
-    placements: &mut [Placement],
-) -> Result<Vec<String>, Error> {
-    let in_sandbox = |one: &&mut Placement| {
-        let asked = site::Target::parse(asked_path(&one.resource), Some(&agent.sandbox_directory));
-        one.place.is_ok() && !matches!(asked, Ok(site::Target::Image(_)))
-    };
-    let placements = Vec::from_iter(placements.iter_mut().filter(in_sandbox));
-    let Some(first) = placements.first().and_then(|one| one.place.clone().ok()) else {
-        return Ok(Vec::new());
+    placements: &[Placement],
+) -> Result<Sight, Error> {
+    let first = placements.iter().find(|one| is_in_sandbox(agent, one));
+    let Some(first) = first.and_then(|one| one.place.as_ref().ok()) else {
+        return Ok(Sight::Sees);
     };
 
     let directory = Path::new(&site.config.directory);
@@ -166,25 +229,55 @@ fn check_sight(
     };
 
     let socket = &target.settings.docker.socket;
-    match daemon_mounts::sight(socket, directory, &first, propagation) {
-        Sight::Sees => Ok(Vec::new()),
-        Sight::Unknown => Ok(vec![MAY_BE_UNSEEN.to_owned()]),
-        Sight::Misses => {
-            // The mount points stay, because a task that runs without its volume writes there.
-            let sandbox = sandbox::hold(directory)?;
-            let mut paths = BTreeSet::new();
-            for placement in placements {
-                paths.extend(std::mem::replace(
-                    &mut placement.place,
-                    Err(Obstacle::Unseen),
-                ));
-            }
-            for path in paths {
-                sandbox::detach_at(&sandbox, path.as_ref())?;
-            }
-            Ok(Vec::new())
-        }
+    Ok(daemon_mounts::sight(socket, directory, first, propagation))
+}
+
+/// The options that give Docker each volume's own directory wherever the container expects the
+/// volume from the sandbox. They work whether or not the daemon sees the agent's mounts.
+fn bypass_sandbox(
+    agent: &Config,
+    target: &Target,
+    config: &ContainerConfig,
+    placements: &[Placement],
+) -> Result<Vec<Parameter>, Error> {
+    if has_foreign_executor(agent, target) {
+        return Err(Error::refused(DockerObstacle::ForeignExecutor.to_string()));
     }
+
+    let mut parameters = BTreeMap::new();
+    for view in layout(agent, config, placements).views_through_sandbox() {
+        let directory = own_directory(&agent.work_dir, &view.root.volume).unwrap_or_default();
+        let parameter = if view.part.as_os_str().is_empty() {
+            backing::bind(&directory, &view.at, view.is_writable)?
+        } else {
+            // Docker creates a missing directory, as it does for the framework's own volume.
+            volume_option(&directory.join(&view.part), &view.at, view.is_writable)
+        };
+        parameters.insert(view.at, parameter);
+    }
+    Ok(parameters.into_values().collect())
+}
+
+/// Unmounts the volumes that Docker would get from the sandbox.
+fn take_out(
+    agent: &Config,
+    config: &ContainerConfig,
+    placements: &mut [Placement],
+    obstacle: &Obstacle,
+) -> Result<(), Error> {
+    // The mount points stay, because a task that runs without its volume writes there.
+    let sandbox = sandbox::hold(Path::new(&config.directory))?;
+    let mut paths = BTreeSet::new();
+    for one in placements
+        .iter_mut()
+        .filter(|one| is_in_sandbox(agent, one))
+    {
+        paths.extend(std::mem::replace(&mut one.place, Err(obstacle.clone())));
+    }
+    for path in paths {
+        sandbox::detach_at(&sandbox, path.as_ref())?;
+    }
+    Ok(())
 }
 
 fn mount_one(
@@ -220,16 +313,17 @@ fn mount_one(
 
 /// Names the volume's own directory, because Docker would follow a link in the sandbox.
 fn parameter(agent: &Config, resource: &Resource, path: &str) -> Option<Parameter> {
-    let source = std::path::absolute(volume_path(&agent.work_dir, resource)?).ok()?;
-    let mode = if placement::is_read_only(resource) {
-        "ro"
-    } else {
-        "rw"
-    };
-    Some(Parameter {
+    let source = own_directory(&agent.work_dir, resource)?;
+    let is_writable = !placement::is_read_only(resource);
+    Some(volume_option(&source, Path::new(path), is_writable))
+}
+
+fn volume_option(source: &Path, at: &Path, is_writable: bool) -> Parameter {
+    let mode = if is_writable { "rw" } else { "ro" };
+    Parameter {
         key: "volume".to_owned(),
-        value: format!("{}:{path}:{mode}", source.display()),
-    })
+        value: format!("{}:{}:{mode}", source.display(), at.display()),
+    }
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use guards::Guard;
 
+use crate::docker::volumes::obstacle::DockerObstacle;
 use crate::error::{Error, ErrorKind};
 
 /// Completes the warning about the volume, or the refusal of its task.
@@ -35,9 +36,8 @@ pub(crate) enum Obstacle {
     NeedsIsolator(&'static str),
     #[error("its source is the mount point of another volume, which is not mounted there")]
     Indirect,
-    /// With the path in the persistent volume that Docker covers.
-    #[error("the image declares a VOLUME there, which Docker mounts over the persistent one")]
-    ImageVolume(PathBuf),
+    #[error("{0}")]
+    Docker(DockerObstacle),
     #[error(
         "the Docker daemon does not see the agent's mounts. If the agent runs in a container, give \
          that its --work_dir as -v DIR:DIR:rshared"
@@ -89,10 +89,7 @@ impl Obstacle {
             Self::SharedPath => "Give these tasks the same container_path, or launch them singly",
             Self::NeedsIsolator(_) => "Add that isolator to the agent's --isolation",
             Self::Indirect => "Give the task that other volume itself, at this container_path",
-            Self::ImageVolume(_) => {
-                "Mount a persistent volume at exactly that path. If the path is in the sandbox, \
-                 use another container_path"
-            }
+            Self::Docker(obstacle) => obstacle.remedy(),
             Self::Unseen => "Launch the task again afterwards",
             Self::NoDirectory(_) => {
                 "Mount the volume's disk or restore the directory, and launch the task again"
@@ -119,7 +116,9 @@ impl Obstacle {
     /// Follows the warning in `mesos doctor`.
     pub fn outlook(&self) -> String {
         let outcome = match self {
-            Self::StartedWithout | Self::ImageVolume(_) => "starts without that data, or fails",
+            Self::StartedWithout | Self::Docker(DockerObstacle::AnonymousVolume(..)) => {
+                "starts without that data, or fails"
+            }
             _ if Guard::LastingVolumes.is_on() => "fails",
             _ => "also lacks the volume, because the guard 'lasting_volumes' is off",
         };

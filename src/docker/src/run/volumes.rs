@@ -5,6 +5,7 @@ use proto::mesos::volume::{self, Mode};
 use proto::mesos::Volume;
 
 use super::Run;
+use crate::{Mount, clean_path};
 
 /// What is told to docker.
 pub struct Volumes {
@@ -23,6 +24,10 @@ impl Volumes {
         for volume in &run.container.volumes {
             let Some(what) = volumes.source(run, volume, own_driver.is_some())? else { continue };
             let at = at(run, &volume.container_path);
+            // The agent has named the directory of a persistent volume instead.
+            if run.added_parameters.iter().filter_map(Mount::of_parameter).any(|added| added.at == clean_path(&at)) {
+                continue;
+            }
             let mode = if volume.mode() == Mode::Ro { "ro" } else { "rw" };
             volumes.bindings.push(format!("{what}:{at}:{mode}"));
         }
@@ -33,7 +38,7 @@ impl Volumes {
         Ok(volumes)
     }
 
-    /// `None` for kinds of volumes that upstream leaves out, too.
+    /// `None` for kinds of volumes that upstream leaves out, too. The agent adds or refuses those that keep data.
     fn source(&mut self, run: &Run<'_>, volume: &Volume, named: bool) -> Result<Option<String>, String> {
         let Some(path) = &volume.host_path else {
             let source = volume.source.as_ref().ok_or("Host path or volume source is required")?;

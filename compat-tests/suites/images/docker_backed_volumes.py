@@ -1,0 +1,299 @@
+"""An image's `VOLUME` below a Docker task's volume: the task keeps its rows there, or fails."""
+
+import base64
+import re
+import subprocess
+
+import pytest
+
+from harness import dockerd, takeover
+from harness.batch import Batch
+from harness.docker_tasks import HOST_FILES, REASON, container, daemon  # noqa: F401
+from harness.linux_agent import LinuxAgent
+from harness.persistent_volumes import (
+    RESOURCES,
+    agent_with_volumes,
+    directory_of,
+    unmounted,
+    volume,
+)
+from harness.tasks import custom_task
+from harness.v1_scheduler import capabilities
+from harness.waiting import eventually
+
+pytestmark = [
+    pytest.mark.ours_only("1.11.0 puts the rows into an anonymous volume"),
+    pytest.mark.skipif(bool(REASON), reason=str(REASON)),
+]
+FLAGS = {"containerizers": "docker,mesos", "docker_socket": dockerd.SOCKET}
+FLAGS |= {"docker_kill_orphans": "false"}  # several agents share the daemon
+IMAGE = "declares:1"
+ADD_ROW = "echo row >>/db/data/rows"
+COVERED = "the image declares a VOLUME there"
+#: While that file exists, Docker refuses the agent's calls that the file names. No registry exists.
+REFUSING = """#!/bin/sh
+if grep -qsx -- "$3" {refused} && grep -q mesos-agent /proc/$PPID/cmdline; then
+    echo "Error response from daemon: try again" >&2
+    exit 1
+fi
+[ "$3" = pull ] || exec docker "$@"
+"""
+
+
+@pytest.fixture(scope="module", autouse=True)
+def image(daemon):  # noqa: F811
+    """User 999 owns /db/data, which has the file `seed`."""
+    fill = "mkdir -p /db/data; echo image >/db/data/seed; chown -R 999 /db/data; chmod 700 /db/data"
+    dockerd.docker("run", "--name=filled", "--net=none", dockerd.IMAGE, "sh", "-c", fill)
+    dockerd.docker("commit", "--change=VOLUME /db/data", "filled", IMAGE)
+    dockerd.docker("rm", "filled")
+
+
+def mapping(source, path="/db", mode="RW"):
+    return {"host_path": str(source), "container_path": path, "mode": mode}
+
+
+def declaring(*volumes, **parameters):
+    listed = [{"key": key, "value": value} for key, value in parameters.items()]
+    return container(volumes, image=IMAGE, parameters=listed)
+
+
+def stderr(site, executor):
+    pattern = f"slaves/*/frameworks/*/executors/{executor}/runs/latest/stderr"
+    return "".join(path.read_text() for path in site.agent.work_dir.glob(pattern))
+
+
+def refusal(site, info, *resources):
+    """The message of a task that fails before its command starts."""
+    task = site.launch("echo started", info, resources=resources)
+    message = site.reaches(task, "TASK_FAILED")["message"]
+    assert site.output(task) == ""
+    return message
+
+
+@pytest.fixture(scope="module")
+def site(image):
+    """Each case has volumes of its own."""
+    with agent_with_volumes("abcdefghi", **FLAGS, docker_remove_delay="1ms") as started:
+        yield started
+
+
+def test_a_scratch_volume_has_the_images_files_and_owner(site):
+    command = "cat /db/data/seed; stat -c %u:%a /db/data; touch /db/data/scratch"
+    output = site.run(command, declaring(mapping("data"), user="999"), resources=(volume("a"),))
+    assert output == "image\n999:700\n"
+    assert not unmounted(site.agent.master)
+
+
+@pytest.mark.parametrize(
+    ("name", "path", "volumes", "part"),
+    [
+        pytest.param("b", "pgdata", [mapping("pgdata")], "data", id="mapped"),
+        pytest.param("c", "pgdata", [mapping("./pgdata/x/")], "x/data", id="mapped-directory"),
+        pytest.param("d", "top/data", [mapping("top")], "", id="mapped-parent"),
+        pytest.param("e", "/db", [], "data", id="absolute"),
+    ],
+)
+def test_rows_survive_a_relaunch_and_the_removal_of_all_containers(site, name, path, volumes, part):
+    directory = directory_of(site, name) / part
+    command = f"{ADD_ROW}; rm -f /db/data/seed"
+    others = set(dockerd.names())
+    for _ in range(2):
+        site.run(command, declaring(*volumes), resources=(volume(name, path),))
+
+    eventually(lambda: set(dockerd.names()) <= others, 60, "the agent has removed its containers")
+    dockerd.docker("volume", "prune", "--force")
+    assert {file.name: file.read_text() for file in directory.iterdir()} == {"rows": "row\nrow\n"}
+
+
+def test_an_unprivileged_task_gets_no_file_of_its_image_into_the_volume():
+    with agent_with_volumes("a", **FLAGS, docker_unprivileged="true") as own:
+        own.run(ADD_ROW, declaring(), resources=(volume("a", "/db"),), user="nobody")
+        assert [file.name for file in (directory_of(own) / "data").iterdir()] == ["rows"]
+
+
+def test_a_link_in_the_volume_is_not_followed(site, tmp_path):
+    (directory_of(site, "f") / "data").symlink_to(tmp_path)
+    message = refusal(site, declaring(), volume("f", "/db"))
+    assert COVERED in message and "is a symbolic link" in message
+    assert not any(tmp_path.iterdir())
+
+
+def test_a_comma_in_the_directory_is_refused(site):
+    message = refusal(site, declaring(mapping("data/a,readonly")), volume("g"))
+    assert COVERED in message and "has a comma" in message
+
+
+def test_a_volume_that_another_container_has_is_not_backed(site):
+    orphan = site.agent.work_dir / "slaves/old/frameworks/f/executors/e/runs/orphan/data"
+    orphan.mkdir(parents=True)
+    subprocess.run(["mount", "--bind", directory_of(site, "h"), orphan], check=True)
+    try:
+        message = refusal(site, declaring(mapping("data")), volume("h"))
+    finally:
+        subprocess.run(["umount", orphan], check=True)
+    assert f"another container has the volume mounted at '{orphan}'" in message
+
+
+def test_a_shared_volume_fails_a_writer_and_no_reader():
+    def shared(mode):
+        return volume("s", mode=mode) | {"shared": {}}
+
+    sharing = capabilities("MULTI_ROLE", "RESERVATION_REFINEMENT", "SHARED_RESOURCES")
+    with agent_with_volumes("a", **FLAGS) as own:
+        own.batch.scheduler.call("TEARDOWN")
+        own.batch = Batch(own.agent.master, "sharing", capabilities=sharing)
+        own.batch.accept(lambda _: [{"type": "CREATE", "create": {"volumes": [shared("RW")]}}])
+        eventually(directory_of(own, "s").exists, 30, "the volume is created")
+        (directory_of(own, "s") / "data").mkdir()
+
+        assert "the volume is shared" in refusal(own, declaring(mapping("data")), shared("RW"))
+        own.run("true", declaring(mapping("data")), resources=(shared("RO"),))
+
+
+def test_nothing_is_backed_or_refused_below_a_read_only_mount(site, tmp_path):
+    for directory in (tmp_path, directory_of(site, "i")):
+        (directory / "data").mkdir()
+
+    site.run(ADD_ROW, declaring(mapping(tmp_path, mode="RO")))
+    site.run(ADD_ROW, declaring(mapping("data", mode="RO")), resources=(volume("i"),))
+    assert not [*tmp_path.rglob("rows"), *directory_of(site, "i").rglob("rows")]
+
+
+def test_a_covered_host_directory_or_driver_volume_fails_its_task(site, tmp_path):
+    named = {"type": "DOCKER_VOLUME", "docker_volume": {"name": "pg", "driver": "local"}}
+    host = {"type": "HOST_PATH", "host_path": {"path": str(tmp_path)}}
+    cases = [declaring(mapping(tmp_path)), declaring(volume=f"{tmp_path}:/db")]
+    for source in (named, host):
+        cases.append(declaring({"container_path": "/db", "mode": "RW", "source": source}))
+
+    for info in cases:
+        message = refusal(site, info)
+        assert COVERED in message and "'/db/data'" in message and "exactly that path" in message
+
+
+def test_a_volume_at_the_declared_path_or_around_it_spares_a_host_directory(site, tmp_path):
+    site.run(ADD_ROW, declaring(mapping(tmp_path), mapping(tmp_path / "data", "/db/data")))
+    assert (tmp_path / "data/rows").read_text() == "row\n"
+
+    site.run(ADD_ROW, declaring(mapping(tmp_path), tmpfs="/db/data"))
+    site.run(ADD_ROW, declaring(mapping("scratch")))
+    assert (tmp_path / "data/rows").read_text() == "row\n"
+
+
+def launch_in_executor(site, name, source):
+    def operations(offer):
+        info = declaring(*HOST_FILES, mapping(source))
+        framework = offer["framework_id"]["value"]
+        task = custom_task(name, offer, framework, "careless_executor.py", container=info)
+        task["executor"]["resources"].append(volume())
+        task["data"] = base64.b64encode(ADD_ROW.encode()).decode()
+        return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
+
+    site.batch.accept(operations)
+
+
+def test_a_custom_executor_keeps_its_rows():
+    with agent_with_volumes("a", **FLAGS) as own:
+        launch_in_executor(own, "t", "data")
+        own.reaches("t", "TASK_RUNNING")
+        eventually((directory_of(own) / "data/rows").exists, 60, "the task has written")
+        own.batch.scheduler.call("TEARDOWN")
+        own.until_idle()
+
+
+def test_a_recovered_executor_without_backing_keeps_its_task_and_gets_no_other():
+    with agent_with_volumes("a", **FLAGS, disabled_guards="lasting_volumes") as own:
+        launch_in_executor(own, "old", "data/with,comma")
+        own.reaches("old", "TASK_RUNNING")
+
+        del own.agent.flags["disabled_guards"]
+        own.restart()
+        eventually(lambda: "docker cp" in str(unmounted(own.agent.master)), 60, "doctor warns")
+        launch_in_executor(own, "new", "data/with,comma")
+        assert "anonymous volume" in own.reaches("new", "TASK_FAILED")["message"]
+        assert own.batch.states("old")[-1] == "TASK_RUNNING"
+
+        own.batch.scheduler.call("TEARDOWN")
+        own.until_idle()
+
+
+@pytest.mark.parametrize("call", ["create", "inspect"])
+def test_a_refused_look_at_the_image_fails_only_a_task_with_a_persistent_volume(tmp_path, call):
+    wrapper, refused = tmp_path / "docker", tmp_path / "refused"
+    wrapper.write_text(REFUSING.format(refused=refused))
+    wrapper.chmod(0o755)
+    refused.write_text(f"{call}\n")
+
+    with agent_with_volumes("a", **FLAGS, docker=wrapper) as own:
+        message = refusal(own, declaring(mapping("data", "/other")), volume())
+        assert "may hide a persistent volume" in message and "try again" in message
+
+        task = own.launch("true", declaring(mapping(tmp_path, "/other")))
+        own.reaches(task, "TASK_FINISHED")
+        assert "If a VOLUME of the image hides" in stderr(own, task)
+        own.run("true", declaring())
+
+
+def test_without_the_guard_a_covered_task_runs_with_warnings(tmp_path):
+    flags = FLAGS | {"disabled_guards": "lasting_volumes"}
+    with agent_with_volumes("a", **flags) as own:
+        task = own.launch("sleep 1000", declaring(mapping(tmp_path)))
+        own.reaches(task, "TASK_RUNNING")
+        (line,) = eventually(lambda: unmounted(own.agent.master), 60, "doctor warns")
+        assert COVERED in line and COVERED in stderr(own, task)
+        own.kill(task)
+
+        own.run(ADD_ROW, declaring(mapping("data")), resources=(volume(),))
+        assert (directory_of(own) / "data/rows").read_text() == "row\n"
+
+
+@pytest.mark.parametrize("first", [first for first, then in takeover.ORDERS if then == "ours"])
+def test_doctor_names_the_tasks_that_an_earlier_agent_started_without_backing(
+    daemons, tmp_path, first
+):
+    flags = FLAGS | {"resources": RESOURCES}
+    node = takeover.Node(daemons, first, executor_reregistration_timeout="15secs", **flags)
+    node.scheduler.call("TEARDOWN")
+    own = LinuxAgent(node.agent)
+    create = {"volumes": [volume(name) for name in "abc"]}
+    own.batch.accept(lambda _: [{"type": "CREATE", "create": create}])
+
+    tasks = {}
+
+    def start(info, *resources):
+        command = f"{ADD_ROW}; cat /db/data/rows; exec sleep 1000"
+        task = own.launch(command, info, resources=resources)
+        status = own.reaches(task, "TASK_RUNNING")
+        eventually(lambda: own.output(task), 60, "the task has written")
+        name = f"mesos-{status['container_status']['container_id']['value']}"
+        tasks[name] = task
+        return name
+
+    mapped = start(declaring(mapping("data")), volume("a"))
+    on_host = start(declaring(mapping(tmp_path)))
+    exact = start(declaring(mapping("data", "/db/data")), volume("b"))
+
+    node.replace("ours")
+    own.agent = node.agent
+    backed = start(declaring(mapping("data")), volume("c"))
+    own.restart()
+
+    def warnings():
+        lines = unmounted(node.master.address)
+        return len(lines) >= 2 and "\n".join(lines)
+
+    text = eventually(warnings, 60, "doctor warns")
+    assert text.count("docker cp") == 2 and "'a' is not mounted at '/db/data'" in text
+    for name in (mapped, on_host):
+        (line,) = [one for one in text.splitlines() if f"'docker cp -a {name}:/db/data " in one]
+        assert re.search(rf"\b{tasks[name]}\b", line)
+    assert {mapped, on_host, exact, backed} <= set(dockerd.names("--filter", "status=running"))
+    assert not any((directory_of(own) / "data").iterdir())
+
+    # Doctor's remedy.
+    dockerd.docker("cp", "-a", f"{mapped}:/db/data", str(directory_of(own)))
+    dockerd.docker("kill", mapped, on_host, exact, backed)
+    own.until_idle()
+    assert own.run("cat /db/data/rows", declaring(mapping("data")), resources=(volume(),)) == "row\n"
+    own.batch.scheduler.close()
