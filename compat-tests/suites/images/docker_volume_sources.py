@@ -1,13 +1,16 @@
 """Volumes with a `source` in Docker, and volumes that Docker may not see in the sandbox."""
 
 import os
+import re
 import socket
 
 import pytest
 
-from harness import dockerd
+from harness import dockerd, takeover
 from harness.docker_tasks import REASON, container, daemon  # noqa: F401
-from harness.persistent_volumes import agent_with_volumes, directory_of, volume
+from harness.linux_agent import LinuxAgent
+from harness.persistent_volumes import agent_with_volumes, directory_of, unmounted, volume
+from harness.waiting import eventually
 
 pytestmark = [
     pytest.mark.ours_only("1.11.0 runs these tasks without their volumes"),
@@ -24,6 +27,12 @@ def with_source(kind, value, path="/data", mode="RW"):
 
 def host(source, **more):
     return with_source("HOST_PATH", {"path": str(source)}, **more)
+
+
+def csi(path):
+    provisioning = {"volume_id": "db", "volume_capability": CAPABILITY}
+    value = {"plugin_name": "disks", "static_provisioning": provisioning}
+    return with_source("CSI_VOLUME", value, path)
 
 
 def refusal(site, asked, **more):
@@ -63,9 +72,7 @@ def test_an_unprivileged_task_gets_no_host_path_and_fails_only_if_it_would_lose_
 
 
 def test_a_lasting_source_that_docker_cannot_mount_fails_its_task(site):
-    provisioning = {"volume_id": "db", "volume_capability": CAPABILITY}
-    csi = with_source("CSI_VOLUME", {"plugin_name": "disks", "static_provisioning": provisioning})
-    assert "has no CSI volumes" in refusal(site, csi, user="root")
+    assert "has no CSI volumes" in refusal(site, csi("/data"), user="root")
     assert "is not absolute" in refusal(site, host("relative"), user="root")
 
     mapped = with_source("SANDBOX_PATH", {"type": "SELF", "path": "data"})
@@ -81,6 +88,31 @@ def test_a_second_path_through_the_mount_point_of_a_host_directory_fails_its_tas
     volumes = [{"host_path": a, "container_path": b, "mode": "RW"} for a, b in paths.items()]
     task = site.launch("true", container(volumes), user="root")
     assert "the mount point of another volume" in site.reaches(task, "TASK_FAILED")["message"]
+
+
+@pytest.mark.parametrize("first", [first for first, then in takeover.ORDERS if then == "ours"])
+def test_doctor_names_the_sources_that_an_earlier_agent_has_ignored(daemons, tmp_path, first):
+    node = takeover.Node(daemons, first, executor_reregistration_timeout="15secs", **FLAGS)
+    node.scheduler.call("TEARDOWN")
+    own = LinuxAgent(node.agent)
+
+    def start(*volumes):
+        task = own.launch("sleep 1000", container(volumes))
+        own.reaches(task, "TASK_RUNNING")
+        return task
+
+    tasks = [start(host(tmp_path), host(tmp_path, path="/reader", mode="RO"), csi("/csi"))]
+    node.replace("ours")
+    own.agent = node.agent
+    tasks.append(start(host(tmp_path, path="/mounted")))
+    own.restart()
+
+    eventually(lambda: len(unmounted(node.master.address)) >= 2, 60, "doctor warns")
+    paths = re.findall("not mounted at '(.*?)'", " ".join(unmounted(node.master.address)))
+    assert sorted(paths) == ["/csi", "/data"]
+    for task in tasks:
+        own.kill(task)
+    own.batch.scheduler.close()
 
 
 @pytest.mark.parametrize("propagation", ["private", "unchanged"])

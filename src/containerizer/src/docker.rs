@@ -127,6 +127,8 @@ pub(crate) struct Facts {
     pub command_task: bool,
     /// The name of the container with an orphan's executor, if that has one of its own.
     pub orphaned_executor: Option<String>,
+    /// Those that a container from before a restart has asked for in its `ContainerInfo`.
+    pub recovered_volumes: Vec<proto::mesos::Volume>,
     /// Parameters of `docker run` that the agent adds to those of the framework.
     pub added_parameters: OnceLock<Vec<Parameter>>,
     /// Those for volumes.
@@ -146,7 +148,7 @@ pub(crate) struct Facts {
 impl Facts {
     /// Of a container that may not be there yet.
     pub fn new(name: String, command_task: bool) -> Facts {
-        Facts { name, command_task, orphaned_executor: None, added_parameters: OnceLock::new(), volume_parameters: OnceLock::new(), task_environment: OnceLock::new(), cni_addresses: OnceLock::new(), drop_in: OnceLock::new(), hierarchies: OnceLock::new(), pid: Mutex::new(None) }
+        Facts { name, command_task, orphaned_executor: None, recovered_volumes: Vec::new(), added_parameters: OnceLock::new(), volume_parameters: OnceLock::new(), task_environment: OnceLock::new(), cni_addresses: OnceLock::new(), drop_in: OnceLock::new(), hierarchies: OnceLock::new(), pid: Mutex::new(None) }
     }
 
     /// All parameters that the agent adds.

@@ -15,12 +15,14 @@ use super::image_links::{self, Links};
 use super::volumes::backing::{self, Backing};
 use super::volumes::layout::{Data, Layout};
 use super::volumes::obstacle::DockerObstacle;
-use super::volumes::sources::keeps_data;
+use super::volumes::sources::{self, keeps_data};
 use super::{Settings, Target, cli};
 use crate::Config;
 use crate::concurrency::blocking::{self, Dependency};
+use crate::concurrency::queues::Job;
 use crate::error::Error;
 use crate::placement::{Obstacle, Placement, Placements, Skipped};
+use crate::steps::confinement::host_path;
 
 /// Between two attempts, while the Docker daemon is down.
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
@@ -190,13 +192,13 @@ async fn host_keeps_data(path: &Path) -> Result<bool, Error> {
     blocking::run_as("prepare", dependency, move || keeps_data(&path)).await
 }
 
-/// Finds what is hidden in a container from before a restart. That only warns, so nothing waits.
+/// Finds the data that a container from before a restart does not keep. Nothing waits for that.
 pub fn recover(agent: &Arc<Config>, target: &Target, placements: &Arc<Placements>) {
     let known = placements.get().unwrap_or_default();
     let (agent, target) = (Arc::clone(agent), target.clone());
     let placements = Arc::downgrade(placements);
 
-    tokio::spawn(async move {
+    tokio::spawn(Job::shared().run(async move {
         let Some((image, mounts)) = inspect(&target, &placements).await else {
             return;
         };
@@ -206,7 +208,16 @@ pub fn recover(agent: &Arc<Config>, target: &Target, placements: &Arc<Placements
             placements.add(outcome.placements);
             placements.add_skipped(outcome.skipped);
         }
-    });
+
+        let asked = target.facts.recovered_volumes.clone();
+        let paths = asked.iter().filter_map(host_path).map(Path::to_owned);
+        let dependency = Dependency::file_systems(paths);
+        let find = move || sources::started_without(&layout, &asked);
+        let lacking = blocking::run_as("recover", dependency, find).await;
+        if let (Ok(lacking), Some(placements)) = (lacking, placements.upgrade()) {
+            placements.add_skipped(lacking);
+        }
+    }));
 }
 
 async fn hidden_in(target: &Target, layout: &Layout, image: String) -> Outcome {

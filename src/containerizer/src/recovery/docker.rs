@@ -89,13 +89,15 @@ pub(super) async fn recover(
         forked_pid,
         directory,
         kind,
+        volumes,
     } in executors
     {
         tracing::info!(target: "docker.cpp", "Recovering container {id}");
         let name = names
             .get(id.as_str())
             .map_or_else(|| container_name(&id), |name| (*name).to_owned());
-        let facts = Facts::new(name, kind == Kind::DockerTask);
+        let mut facts = Facts::new(name, kind == Kind::DockerTask);
+        facts.recovered_volumes = volumes;
         findings.add(
             Container::new(&id, Some(directory), Some(facts)),
             forked_pid,

@@ -22,7 +22,7 @@ pub enum Kind {
 }
 
 /// A container that the agent's checkpoints list as not ended.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct Recoverable {
     /// Its id.
     pub container: String,
@@ -32,6 +32,8 @@ pub struct Recoverable {
     pub directory: PathBuf,
     /// Who runs it.
     pub kind: Kind,
+    /// Those of its `ContainerInfo`. A Docker container has no other record of them.
+    pub volumes: Vec<proto::mesos::Volume>,
 }
 
 #[derive(Default)]

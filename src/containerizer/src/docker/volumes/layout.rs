@@ -168,10 +168,16 @@ impl Layout {
         all
     }
 
-    /// The persistent volume that has the host's `path`, or is below it.
-    pub fn volume_near(&self, path: &Path) -> Option<&Resource> {
-        let view = self.views_of(path, path, true).into_iter().next()?;
+    /// The persistent volume that has this path in the sandbox, or is below it.
+    pub fn volume_near(&self, path: &str) -> Option<&Resource> {
+        let path = clean_path(self.sandbox.join(path));
+        let view = self.views_of(&path, &path, true).into_iter().next()?;
         Some(&view.root.volume)
+    }
+
+    /// The absolute path of a volume with this `container_path`.
+    pub fn in_container(&self, container_path: &str) -> PathBuf {
+        clean_path(self.mapped.join(container_path))
     }
 
     /// What is at the relative path `rest` in `mount`, or below it.

@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use docker::{Mount, Origin, clean_path};
+use docker::{Origin, clean_path};
 use proto::mesos::mount_propagation::Mode as Propagation;
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::volume::Mode;
@@ -35,49 +35,74 @@ pub fn provide(
     layout: &Layout,
     placed: &mut Placed,
 ) -> Result<Vec<Parameter>, Error> {
+    let info = image::container_info(config);
     let mut parameters = Vec::new();
-    for volume in image::container_info(config)
-        .iter()
-        .flat_map(|info| &info.volumes)
-    {
-        let Some(source) = &volume.source else {
+    for volume in info.iter().flat_map(|info| &info.volumes) {
+        placed.skipped.extend(unsupported(layout, volume));
+        let Some(host) = missing_host_path(layout, volume) else {
             continue;
         };
 
-        let is_writable = volume.mode() == Mode::Rw;
-        let obstacle = match (source.r#type(), &source.host_path, &source.sandbox_path) {
-            (Type::CsiVolume, ..) => Obstacle::Docker(DockerObstacle::Csi),
-            (Type::SandboxPath, _, Some(inside)) if is_writable => {
-                let path = clean_path(Path::new(&config.directory).join(&inside.path));
-                let Some(mapped) = layout.volume_near(&path) else {
-                    continue;
-                };
-                let id = persistence_id(mapped).to_owned();
-                Obstacle::Docker(DockerObstacle::SandboxPath(id))
+        match host_parameter(agent, target, config, layout, volume, host)? {
+            Ok(parameter) => parameters.push(parameter),
+            Err(obstacle) if is_lasting(volume, host) => {
+                placed.skipped.push(skipped(volume, obstacle));
             }
-            (Type::HostPath, Some(host), _) => {
-                let is_lasting = || is_writable && keeps_data(Path::new(&host.path));
-                match host_parameter(agent, target, config, layout, volume, host)? {
-                    Ok(parameter) => {
-                        parameters.extend(parameter);
-                        continue;
-                    }
-                    Err(obstacle) if is_lasting() => obstacle,
-                    Err(obstacle) => {
-                        let path = volume.container_path.escape_debug();
-                        let note = format!("The volume at '{path}' is not mounted: {obstacle}.");
-                        placed.notes.push(note);
-                        continue;
-                    }
-                }
+            Err(obstacle) => {
+                let path = volume.container_path.escape_debug();
+                let note = format!("The volume at '{path}' is not mounted: {obstacle}.");
+                placed.notes.push(note);
             }
-            _ => continue,
-        };
-
-        let path = volume.container_path.clone();
-        placed.skipped.push(Skipped { path, obstacle });
+        }
     }
     Ok(parameters)
+}
+
+/// The lasting ones of the `asked` volumes that a running container lacks.
+pub fn started_without(layout: &Layout, asked: &[Volume]) -> Vec<Skipped> {
+    let mut lacking = indirect(layout);
+    for volume in asked {
+        lacking.extend(unsupported(layout, volume));
+        if missing_host_path(layout, volume).is_some_and(|host| is_lasting(volume, host)) {
+            lacking.push(skipped(volume, Obstacle::StartedWithout));
+        }
+    }
+    lacking
+}
+
+fn skipped(volume: &Volume, obstacle: Obstacle) -> Skipped {
+    let path = volume.container_path.clone();
+    Skipped { path, obstacle }
+}
+
+fn is_lasting(volume: &Volume, host: &HostPath) -> bool {
+    volume.mode() == Mode::Rw && keeps_data(Path::new(&host.path))
+}
+
+/// `None` unless the volume should keep data, and has a `source` that Docker never mounts.
+fn unsupported(layout: &Layout, volume: &Volume) -> Option<Skipped> {
+    let source = volume.source.as_ref()?;
+    let obstacle = match source.r#type() {
+        Type::CsiVolume => DockerObstacle::Csi,
+        Type::SandboxPath if volume.mode() == Mode::Rw => {
+            let mapped = layout.volume_near(&source.sandbox_path.as_ref()?.path)?;
+            DockerObstacle::SandboxPath(persistence_id(mapped).to_owned())
+        }
+        _ => return None,
+    };
+    Some(skipped(volume, Obstacle::Docker(obstacle)))
+}
+
+/// The volume's HOST_PATH, unless the container has that mount. A framework may have added a
+/// parameter for the volume that Apache Mesos ignores.
+fn missing_host_path<'a>(layout: &Layout, volume: &'a Volume) -> Option<&'a HostPath> {
+    let source = volume.source.as_ref();
+    let source = source.filter(|source| source.r#type() == Type::HostPath)?;
+    let host = source.host_path.as_ref()?;
+
+    let mount = layout.mount_at(&layout.in_container(&volume.container_path));
+    let is_mounted = mount.is_some_and(|one| one.origin == Origin::Host(clean_path(&host.path)));
+    (!is_mounted).then_some(host)
 }
 
 /// The volumes that are meant as a second path of lasting storage, but would not lead there.
@@ -90,7 +115,6 @@ pub fn indirect(layout: &Layout) -> Vec<Skipped> {
     }))
 }
 
-/// `None` if the container has that mount already.
 fn host_parameter(
     agent: &Config,
     target: &Target,
@@ -98,19 +122,13 @@ fn host_parameter(
     layout: &Layout,
     volume: &Volume,
     host: &HostPath,
-) -> Result<Result<Option<Parameter>, Obstacle>, Error> {
-    let at = clean_path(agent.sandbox_directory.join(&volume.container_path));
-    let refuse = |obstacle| Ok(Err(Obstacle::Docker(obstacle)));
-
-    // A framework may have added a parameter for the volume that Apache Mesos ignores.
-    match layout.mount_at(&at) {
-        Some(Mount { origin, .. }) if *origin == Origin::Host(clean_path(&host.path)) => {
-            return Ok(Ok(None));
-        }
-        Some(_) => return Ok(Err(Obstacle::OtherVolume)),
-        None => {}
+) -> Result<Result<Parameter, Obstacle>, Error> {
+    let at = layout.in_container(&volume.container_path);
+    if layout.mount_at(&at).is_some() {
+        return Ok(Err(Obstacle::OtherVolume));
     }
 
+    let refuse = |obstacle| Ok(Err(Obstacle::Docker(obstacle)));
     let has_colon = host.path.contains(':') || volume.container_path.contains(':');
     if has_colon || !host.path.starts_with('/') {
         return refuse(DockerObstacle::InvalidHostPath);
@@ -135,8 +153,8 @@ fn host_parameter(
         Some(Propagation::Bidirectional) => ",rshared",
         _ => "",
     };
-    Ok(Ok(Some(Parameter {
+    Ok(Ok(Parameter {
         key: "volume".to_owned(),
         value: format!("{}:{}:{mode}{propagation}", host.path, at.display()),
-    })))
+    }))
 }
