@@ -7,8 +7,8 @@ import tempfile
 
 import pytest
 
-from harness import dockerd, secured
-from harness.cluster import BIN_DIR, OurMaster, under
+from harness import deadline, dockerd, secured
+from harness.cluster import BIN_DIR, OurMaster, plain_environment, under
 from harness.docker_tasks import HOST_FILES, REASON, daemon  # noqa: F401
 from harness.linux_agent import LinuxAgent
 from harness.messages import scalar
@@ -119,3 +119,27 @@ def test_an_agent_on_a_host_creates_a_new_root(tmp_path):
     with agent_with_disk(tmp_path / "new", "") as (site, one, rows):
         add_two_rows(site, one)
         assert rows.read_text() == "row\nrow\n"
+
+
+@pytest.mark.needs("mesos-preflight")
+@pytest.mark.parametrize("disk", ["/disk", "/work/disk"])
+def test_preflight_in_the_agents_container_names_such_a_volume_and_its_task(kept, disk):
+    legacy = {"work_dir": "/work/agent", "disabled_guards": "lasting_volumes"}
+    with (
+        agents_container(kept) as (root, enter),
+        agent_with_disk(disk, root, enter, **legacy) as (site, one, _),
+    ):
+
+        def warnings():
+            flags = [flag for flag in site.agent.arguments() if "disabled_guards" not in flag]
+            command = [*enter, BIN_DIR / "mesos-preflight", "-ojson", "agent", *flags]
+            found = json.loads(deadline.run(command, 60, env=plain_environment()).stdout)
+            return [text for text in found["warnings"] if "inside the agent's container" in text]
+
+        expected = int(disk == "/disk")
+        eventually(lambda: len(warnings()) == expected, 60, "an idle volume is named", 0.5)
+
+        task = site.launch("exec sleep 1000", resources=(one,))
+        site.reaches(task, "TASK_RUNNING")
+        assert [text.split("'")[1] for text in warnings()] == [task] * expected
+        site.kill(task)

@@ -11,67 +11,24 @@ from harness import cluster as clusters
 from harness import http, messages, privileges
 from harness.batch import Batch
 from harness.cluster import BIN_DIR, plain_environment
-from harness.guarded import mapped, sandbox_path, with_volumes
+from harness.guarded import mapped, with_volumes
 from harness.linux_agent import linux_agent
 from harness.own_cluster import OwnCluster
 from harness.persistent_volumes import RESOURCES, volume
 from harness.preflight import preflight
 from harness.sim_agent import SimAgent
-from harness.tasks import command_task
 from harness.waiting import eventually
 from suites.migration.support.migrate import Migrate, of_machines, of_tasks
+from suites.migration.support.volume_launches import SLEEP, places, running, start
 
 pytestmark = [
     pytest.mark.ours_only("the checks are ours"),
     pytest.mark.needs("mesos", "mesos-migrate", "mesos-preflight", *clusters.Cluster.HELPERS),
 ]
-SLEEP = "exec sleep 1000"
 PRIVATE_TMP = with_volumes(mapped("private", "/var/tmp"))
 IN_DOCKER = {"type": "DOCKER", "docker": {"image": "db"}}
 APPC = {"type": "MESOS", "mesos": {"image": {"type": "APPC", "appc": {"name": "a"}}}}
 NO_AGENT = ["--master=127.0.0.1:1", "--ip=127.0.0.1", "--port=0", f"--launcher_dir={BIN_DIR}"]
-
-
-def start(batch, name, disks=(), executor=None, command=SLEEP, user=None, **more):
-    """Creates the volumes, and launches a task. An executor without a command makes it a pod."""
-
-    def operations(offer):
-        task = command_task(
-            name, offer, {"value": command} | ({"user": user} if user else {}), **more
-        )
-        task["resources"] += disks
-        launch = {"type": "LAUNCH", "launch": {"task_infos": [task]}}
-        created = list(disks)
-
-        if executor is not None:
-            own = executor.get("resources", [])
-            created += own
-            info = executor | {
-                "executor_id": {"value": f"of-{name}"},
-                "framework_id": offer["framework_id"],
-            }
-            info["resources"] = [*messages.resources(0.1, 32, 1, role="dev"), *own]
-            if "command" in executor:
-                del task["command"]
-                task["executor"] = info
-            else:
-                group = {"executor": info | {"type": "DEFAULT"}, "task_group": {"tasks": [task]}}
-                launch = {"type": "LAUNCH_GROUP", "launch_group": group}
-        return [{"type": "CREATE", "create": {"volumes": created}}] * bool(created) + [launch]
-
-    batch.accept(operations)
-
-
-def running(batch, *names):
-    assert {one["state"] for one in batch.wait(names, ["TASK_RUNNING"])} == {"TASK_RUNNING"}
-
-
-def skipped(texts):
-    """Where the data of each volume is."""
-    pattern = (
-        r"volume '(\w+)' is not mounted at .* then in (.*)\. The next .*runbooks/volume-data.md$"
-    )
-    return dict(pair for text in texts for pair in re.findall(pattern, text))
 
 
 def plan_of(tmp_path, master, **options):
@@ -87,69 +44,6 @@ def simulated(daemons):
     agent = SimAgent(master.address, reserved=reserved, task_reply="TASK_RUNNING")
     with contextlib.closing(agent.register()):
         yield master.address, Batch(master.address, "apps", user="web")
-
-
-@pytest.mark.parametrize("checkpoint", [True, False])
-def test_both_name_the_volumes_that_apaches_agent_skips(daemons, tmp_path, checkpoint):
-    site = OwnCluster(daemons, agent_class=clusters.OracleAgent, resources=RESOURCES)
-    batch = Batch(site.master.address, "db", checkpoint=checkpoint)
-    start(
-        batch, "command", [volume("outer", "db"), volume("inner", "db/wal"), volume("deep", "a/b")]
-    )
-    start(batch, "pod", [volume("grouped")], executor={})
-    running(batch, "command", "pod")
-
-    expected = {"inner": "the volume 'outer'", "deep": "its sandbox", "grouped": "its sandbox"}
-    assert skipped(of_machines(plan_of(tmp_path, site.master.address), "warning")) == expected
-
-    place = {"port": site.agent.port, "directory": site.agent.directory}
-    successor = clusters.OurAgent(site.master.address, {"resources": RESOURCES}, **place)
-    flags = [*successor.arguments(), "--reconfiguration_policy=additive"]
-    flags = [flag for flag in flags if not flag.startswith("--work_dir=")]
-    command = [BIN_DIR / "mesos-preflight", "-ojson", "agent", f"--work_dir={site.agent.work_dir}"]
-
-    # An isolator that the operator adds for the switch does not help the running pod.
-    with_isolator = [flag for flag in flags if not flag.startswith("--isolation=")]
-    with_isolator.append("--isolation=posix/cpu,volume/sandbox_path")
-    for given in (flags, with_isolator):
-        done = subprocess.run(
-            [*command, *given], capture_output=True, env=plain_environment(), check=False
-        )
-        assert skipped(json.loads(done.stdout)["warnings"]) == expected, done
-
-
-def test_preflight_says_if_the_agent_hides_tasks_without_checkpoint_that_may_have_volumes(daemons):
-    acls = {"view_frameworks": [{"principals": {"type": "ANY"}, "users": {"type": "NONE"}}]}
-    site = OwnCluster(daemons, resources=RESOURCES, acls=json.dumps(acls))
-
-    def warnings(name, checkpoint):
-        batch = Batch(site.master.address, name, checkpoint=checkpoint)
-        start(batch, name, [volume(name, "a/b")])
-        running(batch, name)
-        return str(preflight("--rollback-to=1.11", site.agent.process.pid, status=0)["warning"])
-
-    assert "not checked: whether tasks without" not in warnings("stored", checkpoint=True)
-    assert "without `checkpoint` use 1 persistent volume" in warnings("hidden", checkpoint=False)
-
-
-@privileges.needs(privileges.USERS)
-def test_our_agent_gets_no_such_warning_but_the_plan_names_a_pod_with_mixed_users(
-    daemons, tmp_path
-):
-    site = OwnCluster(daemons, resources=RESOURCES)
-    site.agent.directory.chmod(0o755)
-    batch = Batch(site.master.address, "db", user="root")
-    start(batch, "command", [volume("deep", "a/b")])
-    start(batch, "own-volume", [volume("own")], executor={}, user="nobody")
-    for name, user in (("mixed", "nobody"), ("same", "root")):
-        container = with_volumes(sandbox_path("PARENT", "data", "data"))
-        start(batch, name, executor={"resources": [volume(name)]}, user=user, container=container)
-    running(batch, "command", "own-volume", "mixed", "same")
-
-    plan = plan_of(tmp_path, site.master.address)
-    assert of_tasks(plan) == {"pod_users": ["mixed"]}
-    assert skipped(of_machines(plan, "warning")) == {}
-    assert "volume" not in str(preflight(site.agent.process.pid, status=0)["warning"])
 
 
 def test_a_rollback_to_0_8_warns_of_absolute_paths(daemons):
@@ -175,9 +69,10 @@ def test_the_plan_names_volumes_over_images_and_those_of_an_executor_in_docker(s
     running(batch, "covers", "plain", "custom")
 
     plan = plan_of(tmp_path, master)
-    assert of_tasks(plan) == {"volume_over_image": ["covers"]}
-    expected = {"a": "its container, or on the host", "c": "its sandbox"}
-    assert skipped(of_machines(plan, "warning")) == expected
+    expected = {"volume_over_image": ["covers"], "volume_skipped": ["covers", "custom"]}
+    assert of_tasks(plan) == expected
+    expected = {"a": "its container or one of its anonymous volumes", "c": "its sandbox"}
+    assert places(one["message"] for one in plan["findings"]) == expected
 
 
 def test_a_custom_executors_container_causes_only_warnings(simulated, tmp_path):

@@ -26,6 +26,7 @@ pub(crate) mod output;
 pub(crate) mod resources;
 mod scope;
 mod stop;
+pub mod survey;
 mod unprivileged;
 pub(crate) mod user;
 mod volumes;

@@ -75,6 +75,7 @@ pub use files::private::close_disks;
 pub use files::removal::{empty_directory, remove_directory};
 pub use files::sandbox::{chown_to_user, hold as hold_sandbox, make as make_sandbox, remove as remove_sandbox};
 pub use files::{checkpoint, paths, umask};
+pub use host::container_layer::ends_before;
 pub use host::machine::Machine;
 pub use host::{cgroups, detect, gpu, launcher, process, program, spawn};
 pub use io::attach;

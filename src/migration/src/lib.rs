@@ -6,8 +6,8 @@
 //! Upstream: none.
 
 mod exposure;
+mod lasting_volumes;
 pub mod migrate;
 pub mod preflight;
 mod restart;
-mod skipped_volumes;
 mod workload;

@@ -21,6 +21,8 @@ pub struct Workload {
     pub executors: BTreeMap<ExecutorKey, Executor>,
     /// Only agents remember these.
     pub ended_executors: BTreeMap<ExecutorKey, Executor>,
+    /// The user of each framework, by its ID.
+    pub users: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -36,6 +38,8 @@ pub struct Task {
     #[serde(deserialize_with = "id")]
     pub executor_id: String,
     pub state: TaskState,
+    /// `None` if it runs as its executor's or its framework's user.
+    pub user: Option<String>,
     pub container: Json,
     #[serde(rename = "resources", deserialize_with = "volumes")]
     pub volumes: Vec<Volume>,
@@ -66,6 +70,8 @@ pub struct Volume {
     pub id: String,
     /// Its `container_path`.
     pub path: String,
+    /// Empty unless it is on a PATH or MOUNT disk.
+    pub disk_root: String,
     pub is_shared: bool,
     pub is_writable: bool,
 }
@@ -74,9 +80,11 @@ impl Volume {
     /// `None` for any other resource.
     pub fn of(resource: &Value) -> Option<Volume> {
         let disk = resource.get("disk")?;
+        let roots = ["path", "mount"].map(|kind| disk["source"][kind]["root"].as_str());
         Some(Volume {
             id: disk["persistence"]["id"].as_str()?.to_owned(),
             path: disk["volume"]["container_path"].as_str()?.to_owned(),
+            disk_root: roots.into_iter().flatten().collect(),
             is_shared: resource["shared"].is_object(),
             is_writable: disk["volume"]["mode"] != "RO",
         })
@@ -124,7 +132,10 @@ impl Workload {
             let entries = listed.into_iter().map(|one| one.into_entry(agent_id));
             entries.collect()
         };
+        let frameworks = state.get_frameworks.frameworks.into_iter();
+        let users = frameworks.map(|one| (one.framework_info.id, one.framework_info.user));
         Workload {
+            users: users.collect(),
             tasks: state.get_tasks.into_values().flatten().collect(),
             executors: keyed(state.get_executors.executors),
             ended_executors: keyed(state.get_executors.completed_executors),
@@ -171,6 +182,27 @@ struct Response {
 struct State {
     get_tasks: BTreeMap<String, Vec<Task>>,
     get_executors: Executors,
+    get_frameworks: Frameworks,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Frameworks {
+    frameworks: Vec<ListedFramework>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ListedFramework {
+    framework_info: Framework,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Framework {
+    #[serde(deserialize_with = "id")]
+    id: String,
+    user: String,
 }
 
 #[derive(Default, Deserialize)]

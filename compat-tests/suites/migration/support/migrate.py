@@ -39,7 +39,11 @@ def of_machines(plan: Json, severity: str) -> dict[str, list[str]]:
 
 def of_tasks(plan: Json) -> dict[str, list[str]]:
     """The IDs of the tasks for each cause."""
-    return {finding["cause"]: sorted(task["id"] for task in finding["tasks"]) for finding in plan["findings"] if finding["tasks"]}
+    found: dict[str, set[str]] = {}
+    for finding in plan["findings"]:
+        for task in finding["tasks"]:
+            found.setdefault(finding["cause"], set()).add(task["id"])
+    return {cause: sorted(ids) for cause, ids in found.items()}
 
 
 def pages(flags: dict[str, str], version: str = "1.11.0") -> Json:

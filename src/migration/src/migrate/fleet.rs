@@ -110,6 +110,23 @@ pub async fn examine(cluster: &Cluster) -> Result<Vec<Machine>, Failure> {
     Ok(machines)
 }
 
+/// Fills in the release of each daemon of Mesos in Rust.
+pub async fn add_releases<'a>(machines: impl IntoIterator<Item = &'a mut Machine>) {
+    let (mut servers, mut releases) = (Vec::new(), Vec::new());
+    for machine in machines {
+        if let (Some(server), Build::Ours { release, .. }) = (&machine.server, &mut machine.build) {
+            servers.push(server.clone());
+            releases.push(release);
+        }
+    }
+    for (release, answer) in releases
+        .into_iter()
+        .zip(survey::ask_all("Reading releases", servers, build::release).await)
+    {
+        *release = answer.ok().flatten();
+    }
+}
+
 async fn describe(server: Server) -> Result<(Build, Result<Flags, Failure>), Failure> {
     let flags = match server.flags().await {
         Err(failure) if failure.kind == Kind::Unreachable => return Err(failure),

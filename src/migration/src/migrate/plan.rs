@@ -2,7 +2,7 @@
 //!
 //! [`printed`] turns a daemon's `/flags` back into arguments, and [`flags`] checks those with the daemons' own rules.
 //! [`modules`] names the C++ modules. [`tasks`] applies the rule for restarts and those of [`launches`]. [`report`] groups it all.
-//! [`inventory`] reads ended tasks and executors, and [`volumes`] checks their persistent volumes.
+//! [`inventory`] reads ended tasks and executors, and [`volumes`] checks their volumes.
 
 mod flags;
 mod inventory;
@@ -34,7 +34,8 @@ const ONLY_PREFLIGHT: &str = "Only mesos-preflight can check a machine's files, 
 pub async fn run(options: &Options, docker_cni_chosen: bool) -> Result<u8, Failure> {
     let cluster = fleet::connect(options).await?;
     let frameworks = cluster.master.frameworks().await?;
-    let machines = fleet::examine(&cluster).await?;
+    let mut machines = fleet::examine(&cluster).await?;
+    fleet::add_releases(machines.iter_mut().filter(|one| one.agent().is_some())).await;
     let inventory = Inventory::read(&cluster.master, &machines).await;
     let mut report = Report::new(&machines);
     let mut checker = flags::Checker::new();
@@ -46,8 +47,8 @@ pub async fn run(options: &Options, docker_cni_chosen: bool) -> Result<u8, Failu
             .for_each(|finding| report.add_machine(finding, machine));
     }
     drop(progress);
-    tasks::check(&frameworks, &machines, &inventory, &mut report);
-    volumes::check(&machines, &inventory, &mut report);
+    let volumes = volumes::check(&machines, &inventory, &mut report);
+    tasks::check(&frameworks, &machines, &inventory, &volumes, &mut report);
     inventory.tell_of_unseen(&mut report);
     report.add(Finding::not_checked(ONLY_PREFLIGHT));
     if let Some(text) = fleet::missing_masters(&machines) {

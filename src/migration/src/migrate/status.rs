@@ -9,7 +9,7 @@ use cli::mesos::table::Table;
 use logging::version::RELEASE;
 use serde::Serialize;
 
-use super::build::{self, Build};
+use super::build::Build;
 use super::fleet::{self, Machine, Role};
 use super::next_step::{self, Step};
 use super::survey;
@@ -69,7 +69,7 @@ impl<'a> Row<'a> {
 
 pub async fn run(options: &Options) -> Result<u8, Failure> {
     let mut machines = fleet::examine(&fleet::connect(options).await?).await?;
-    add_releases(&mut machines).await;
+    fleet::add_releases(&mut machines).await;
     add_votes(&mut machines).await;
     let step = next_step::of(&machines);
     let rows: Vec<_> = machines.iter().map(Row::of).collect();
@@ -146,21 +146,5 @@ async fn add_votes(machines: &mut [Machine]) {
     let answers = survey::ask_all("Probing replicas", servers, ask).await;
     for (has_joined, answer) in joined.into_iter().zip(answers) {
         *has_joined &= !matches!(answer, Ok(Some(quorum)) if quorum.voting < quorum.size);
-    }
-}
-
-async fn add_releases(machines: &mut [Machine]) {
-    let (mut servers, mut releases) = (Vec::new(), Vec::new());
-    for machine in machines {
-        if let (Some(server), Build::Ours { release, .. }) = (&machine.server, &mut machine.build) {
-            servers.push(server.clone());
-            releases.push(release);
-        }
-    }
-    for (release, answer) in releases
-        .into_iter()
-        .zip(survey::ask_all("Reading releases", servers, build::release).await)
-    {
-        *release = answer.ok().flatten();
     }
 }

@@ -153,11 +153,12 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
             if let Some(config) = containers {
                 let predecessor = volumes::Predecessor {
                     answered,
+                    local: &place.local,
                     build: &build,
                     found: &found,
                     executors: &executors,
                 };
-                volumes::check(&flags, &config.isolation, predecessor, rollback_to, report).await;
+                volumes::check(&flags, config, predecessor, rollback_to, report).await;
             }
 
             if rollback_to.is_none() {

@@ -4,7 +4,7 @@
 //! checkpoints. Tasks without `checkpoint` leave nothing on disk, so then only their executors are
 //! found, among the processes.
 
-mod agent_id;
+pub(super) mod agent_id;
 mod missing_state;
 mod own_container;
 mod pid_namespace;

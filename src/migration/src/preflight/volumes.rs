@@ -1,52 +1,102 @@
-//! Persistent volumes whose tasks would start without their data after a switch or a rollback.
+//! The tasks whose next launch fails for a volume, or starts without their data, after a switch, an
+//! upgrade or a rollback. The rule is in [`crate::lasting_volumes`].
 //!
-//! Such a task starts without an error, so nothing else tells the operator. The rules are in
-//! [`crate::skipped_volumes`].
+//! All of these are warnings, because no running task ends.
 
-use std::collections::BTreeSet;
+mod anonymous;
+mod rollback;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use agent::flags::AgentFlags;
 use agent_core::recovered::{RecoveredSlave, RecoveredState};
-use containerizer::Isolation;
+use containerizer::Config;
 use daemon::forks::Daemon;
+use proto::mesos::Resource;
 use serde_json::Value;
 use stout::Release;
 
-use super::executors::Executors;
+use super::executors::{Executors, Key};
+use super::settings::Settings;
+use super::tasks::agent_id;
 use super::{Report, checkpoints, peers};
-use crate::migrate::build::Build;
-use crate::skipped_volumes::{self, Agent, Cause, Group, Skipped};
+use crate::lasting_volumes::{
+    self, Agent, Concern, Group, Isolators, Launch, Local, Obstacle, Origin, Wanted,
+};
+use crate::migrate::build::{self, Build};
 use crate::workload::{Volume, Workload};
-
-/// The last release that mounts only what Apache Mesos mounts.
-const LAST_THAT_SKIPS: Release = Release::Own(7);
-
-/// This release leaves a volume out if the image has files at its path.
-const PROBES_IMAGES: Release = Release::Own(8);
 
 /// The agent that runs, and what it has stored.
 pub struct Predecessor<'a> {
     /// Where it has answered, if it has.
     pub answered: Option<&'a str>,
+    /// Where it listens on this machine.
+    pub local: &'a str,
     pub build: &'a Build,
     pub found: &'a RecoveredState,
     pub executors: &'a Executors,
 }
 
+/// What this machine runs and stores.
+struct Site<'a> {
+    config: &'a Config,
+    agent_id: &'a str,
+    agent: Agent,
+    /// A task of a framework with `checkpoint` can be in two of them.
+    groups: Vec<Group<'a>>,
+    /// The running executors that a password or an ACL hides, and that have no checkpoint either.
+    hidden: Vec<&'a Key>,
+    /// All persistent volumes, with the paths that they were created with.
+    created: Vec<(Volume, &'a Resource)>,
+}
+
+impl Site<'_> {
+    fn launches(&self) -> impl Iterator<Item = Launch<'_>> {
+        let groups = self.groups.iter();
+        groups.flat_map(|group| group.launches(&self.agent))
+    }
+
+    /// The persistent volumes that no known task or executor has.
+    fn idle_volumes(&self) -> Vec<&Volume> {
+        let used = self.groups.iter().flat_map(Group::volumes);
+        let used: BTreeSet<&str> = used.map(|volume| volume.id.as_str()).collect();
+        let created = self.created.iter().map(|(volume, _)| volume);
+        created.filter(|one| !used.contains(&*one.id)).collect()
+    }
+}
+
+/// A task, or an executor whose tasks are unknown.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Owner {
+    framework_id: String,
+    name: String,
+}
+
+impl Owner {
+    fn new(framework_id: &str, kind: &str, id: &str) -> Owner {
+        Owner {
+            framework_id: framework_id.to_owned(),
+            name: format!("{kind} '{}'", id.escape_debug()),
+        }
+    }
+
+    fn of(launch: &Launch<'_>) -> Owner {
+        let group = launch.group;
+        match launch.task {
+            Some(task) => Owner::new(group.framework_id, "task", &task.id),
+            None => Owner::new(group.framework_id, "executor", group.executor_id),
+        }
+    }
+}
+
 pub async fn check(
     flags: &AgentFlags,
-    isolation: &Isolation,
+    config: &Config,
     predecessor: Predecessor<'_>,
     rollback_to: Option<Release>,
     report: &Report,
 ) {
-    let resources = predecessor.found.resources.iter();
-    let created = resources.filter_map(|one| Volume::of(&json(proto::json::to_string(one))));
-    let created: Vec<Volume> = created.collect();
-
-    let is_ours = matches!(predecessor.build, Build::Ours { .. });
-    let may_skip = rollback_to.map_or(!is_ours, |target| target <= PROBES_IMAGES);
-    let Some(stored) = predecessor.found.slave.as_ref().filter(|_| may_skip) else {
+    let Some(stored) = &predecessor.found.slave else {
         return;
     };
 
@@ -59,46 +109,148 @@ pub async fn check(
         None => None,
     };
     let listed = listed.unwrap_or_default();
-    let hides_tasks = lacks_executors(&listed, stored, predecessor.executors);
+    let hidden = hidden_executors(&listed, stored, predecessor.executors);
     let workloads = [listed, checkpointed(stored)];
-    let groups = Vec::from_iter(workloads.iter().flat_map(skipped_volumes::groups));
-    if hides_tasks {
-        tell_of_unseen(&created, &groups, report);
+
+    let resources = predecessor.found.resources.iter();
+    let created = resources.filter_map(|one| {
+        let volume = Volume::of(&json(proto::json::to_string(one)))?;
+        Some((volume, one))
+    });
+    let created = Vec::from_iter(created);
+
+    let mut site = Site {
+        config,
+        agent_id: stored.id.as_str(),
+        agent: settings(flags, config, &created),
+        groups: Vec::from_iter(workloads.iter().flat_map(lasting_volumes::groups)),
+        hidden,
+        created,
+    };
+    if let Some(target) = rollback_to {
+        return rollback::check(&site, target, report);
     }
 
-    // Before a switch, the operator may already have added isolators that the running tasks lack.
-    let running = predecessor.answered.filter(|_| rollback_to.is_none());
-    let has_parent_volumes = match isolation_at(running).await {
-        Some(names) => skipped_volumes::has_parent_volumes(&names),
-        None => isolation.has("volume/sandbox_path"),
-    };
+    if let Some(address) = predecessor.answered {
+        site.agent.origin = origin(address, predecessor.build).await;
 
-    let default_container = flags.containerizer.default_container_info.as_ref();
-    let agent = Agent {
-        has_parent_volumes,
-        default_container: default_container
-            .map_or(Value::Null, |info| json(proto::json::to_string(&**info))),
-    };
-    let skipped = groups.iter().flat_map(|group| group.skipped(&agent));
+        // The operator may already have added isolators that the running tasks lack.
+        if let Some(isolation) = running_isolation(address, predecessor.local).await {
+            site.agent.running = Isolators::parse(&isolation);
+        }
+    }
+    warn_before_switch(&site, report);
+}
 
-    match rollback_to {
-        None => warn_before_switch(skipped.collect(), predecessor.build, report),
-        Some(target) if target <= LAST_THAT_SKIPS => {
-            // An operator may stop the database before the check.
-            let idle = created.iter().filter_map(Skipped::by_path);
-            warn_before_rollback(skipped.chain(idle), target, report);
+fn warn_before_switch(site: &Site<'_>, report: &Report) {
+    let mut warnings = anonymous::before_switch(site, report);
+    for launch in site.launches() {
+        let concerns = launch.concerns().into_iter();
+        warnings.extend(concerns.map(|concern| (Owner::of(&launch), concern.text)));
+    }
+    warn_of_owners("", warnings, report);
+
+    // An operator may stop the database before the check.
+    for volume in site.idle_volumes() {
+        if site.agent.contains(volume) {
+            let (volume, obstacle) = (Wanted::of(volume), Obstacle::InAgentsContainer);
+            report.warn(Concern::refused(&site.agent, &volume, &obstacle, None).text);
         }
-        Some(_) => {
-            let used = groups.iter().flat_map(Group::volumes);
-            warn_of_absolute_paths(used.chain(&created), report);
-        }
+    }
+
+    if site.agent.origin != Origin::Current {
+        tell_of_hidden(site, report);
     }
 }
 
-/// The `--isolation` of the agent at this address, if it shows its flags.
-async fn isolation_at(address: Option<&str>) -> Option<String> {
-    let server = peers::server(Daemon::Agent, address?);
-    peers::ask(server.daemon_flags()).await?.remove("isolation")
+/// One line for each text and framework, with all of its tasks.
+fn warn_of_owners(prefix: &str, warnings: Vec<(Owner, String)>, report: &Report) {
+    let mut lines: BTreeMap<_, BTreeSet<String>> = BTreeMap::new();
+    for (owner, text) in warnings {
+        let names = lines.entry((owner.framework_id, text)).or_default();
+        names.insert(owner.name);
+    }
+
+    for ((framework_id, text), names) in lines {
+        let (names, framework) = (
+            Vec::from_iter(names).join(", "),
+            framework_id.escape_debug(),
+        );
+        report.warn(format!("{prefix}{names} of framework {framework}: {text}"));
+    }
+}
+
+fn tell_of_hidden(site: &Site<'_>, report: &Report) {
+    let names = site.hidden.iter();
+    let names = names.map(|(framework_id, id)| Owner::new(framework_id, "executor", id).name);
+
+    if !site.hidden.is_empty() {
+        report.not_checked(format!(
+            "the volumes of {}, because the agent hides tasks without `checkpoint` from this \
+             check: run `mesos migrate plan`",
+            Vec::from_iter(names).join(", ")
+        ));
+    }
+}
+
+/// Those of the agent that is to start, as if it had also started the running tasks.
+fn settings(flags: &AgentFlags, config: &Config, created: &[(Volume, &Resource)]) -> Agent {
+    let isolators = Isolators::of(&config.isolation);
+    let default_container = flags.containerizer.default_container_info.as_ref();
+    let docker = config.docker.as_ref();
+
+    Agent {
+        origin: Origin::Unknown,
+        running: isolators,
+        next: isolators,
+        default_container: default_container
+            .map_or(Value::Null, |info| json(proto::json::to_string(&**info))),
+        sandbox_directory: config.sandbox_directory.to_string_lossy().into_owned(),
+        is_guarded: Agent::is_guarded_with(flags.security.disabled_guards.as_deref()),
+        switches_user: flags.executors.switch_user,
+        has_mesos_image: docker.is_some_and(|docker| docker.mesos_image.is_some()),
+        is_docker_unprivileged: docker.is_some_and(|docker| docker.unprivileged),
+        local: Some(Local {
+            keeps_data: containerizer::docker::survey::keeps_data,
+            in_agents_container: in_own_container(config, created),
+        }),
+    }
+}
+
+/// Finds nothing unless this program runs in the agent's container.
+fn in_own_container(config: &Config, all: &[(Volume, &Resource)]) -> BTreeSet<(String, String)> {
+    let table = linux::mounts::table().unwrap_or_default();
+    let on_disks = all.iter().filter(|(volume, resource)| {
+        let directory = containerizer::volume_path(&config.work_dir, resource);
+        let directory = directory.filter(|_| !volume.disk_root.is_empty());
+        directory.is_some_and(|path| containerizer::ends_before(&table, &path, &config.work_dir))
+    });
+    let keys = on_disks.map(|(volume, _)| (volume.disk_root.clone(), volume.id.clone()));
+    keys.collect()
+}
+
+async fn origin(address: &str, build: &Build) -> Origin {
+    let mut build = build.clone();
+    if let Build::Ours { release, .. } = &mut build {
+        let server = peers::server(Daemon::Agent, address);
+        *release = peers::ask(build::release(server)).await.flatten();
+    }
+    Origin::of(&build)
+}
+
+/// The `--isolation` of the running agent. If that wants a password, its process shows the flag.
+async fn running_isolation(address: &str, local: &str) -> Option<String> {
+    let server = peers::server(Daemon::Agent, address);
+    if let Some(mut flags) = peers::ask(server.daemon_flags()).await {
+        return flags.remove("isolation");
+    }
+
+    let settings = Settings::of_process(agent_id::listener(local)?).ok()?;
+    let value = settings.flag("isolation").unwrap_or_default();
+    match value.strip_prefix("file://") {
+        Some(path) => Some(std::fs::read_to_string(path).ok()?.trim().to_owned()),
+        None => Some(value),
+    }
 }
 
 fn json(text: String) -> Value {
@@ -108,6 +260,12 @@ fn json(text: String) -> Value {
 /// The running executors and tasks of frameworks with `checkpoint`.
 fn checkpointed(agent: &RecoveredSlave) -> Workload {
     let mut workload = Workload::default();
+    for framework in &agent.frameworks {
+        let user = framework.info.as_ref().map(|info| info.user.clone());
+        let id = framework.id.to_string();
+        workload.users.insert(id, user.unwrap_or_default());
+    }
+
     for run in checkpoints::runs(agent) {
         let infos = run.tasks().filter_map(|task| task.info.as_ref());
         let tasks = infos.flat_map(|info| serde_json::from_str(&proto::json::to_string(info)));
@@ -122,74 +280,15 @@ fn checkpointed(agent: &RecoveredSlave) -> Workload {
     workload
 }
 
-/// Whether a password or an ACL hides a running executor that has no checkpoint either.
-fn lacks_executors(listed: &Workload, agent: &RecoveredSlave, running: &Executors) -> bool {
-    let mut unstored = running.iter().filter(|(_, process)| !process.checkpoint);
-    unstored.any(|((framework_id, executor_id), _)| {
-        let key = (
-            agent.id.to_string(),
-            framework_id.clone(),
-            executor_id.clone(),
-        );
+fn hidden_executors<'a>(
+    listed: &Workload,
+    agent: &RecoveredSlave,
+    running: &'a Executors,
+) -> Vec<&'a Key> {
+    let unstored = running.iter().filter(|(_, process)| !process.checkpoint);
+    let hidden = unstored.map(|(key, _)| key).filter(|(framework_id, id)| {
+        let key = (agent.id.to_string(), framework_id.clone(), id.clone());
         !listed.executors.contains_key(&key)
-    })
-}
-
-fn tell_of_unseen(created: &[Volume], groups: &[Group<'_>], report: &Report) {
-    let used = groups.iter().flat_map(Group::volumes);
-    let used: BTreeSet<&str> = used.map(|volume| volume.id.as_str()).collect();
-    let unseen = created.iter().filter(|one| !used.contains(one.id.as_str()));
-
-    if let count @ 1.. = unseen.count() {
-        report.not_checked(format!(
-            "whether tasks without `checkpoint` use {count} persistent volume(s), because the \
-             agent hides those tasks from this check: run `mesos migrate plan`"
-        ));
-    }
-}
-
-fn warn_before_switch(skipped: BTreeSet<Skipped>, build: &Build, report: &Report) {
-    // The checkpoints do not say which program wrote them.
-    let condition = match build {
-        Build::Unknown => "if Apache Mesos started its task: ",
-        _ => "",
-    };
-    for volume in skipped {
-        report.warn(format!("{condition}{}", volume.warning()));
-    }
-}
-
-fn warn_before_rollback(skipped: impl Iterator<Item = Skipped>, target: Release, report: &Report) {
-    let skipped: BTreeSet<_> = skipped.map(|one| (one.id, one.path, one.cause)).collect();
-    for (id, path, cause) in skipped {
-        let remedy = match cause {
-            Cause::ExecutorInDocker => "first move its custom executor out of Docker",
-            Cause::Path => "first change its container_path to a name without '/'",
-            Cause::NoParentVolumes => "add volume/sandbox_path to --isolation",
-            Cause::SamePath => "first give each volume of its executor its own path",
-        };
-        report.warn(format!(
-            "rollback: {} does not mount the persistent volume '{}' at '{}', so new tasks \
-             would run without its data: {remedy}",
-            target.name(),
-            id.escape_debug(),
-            path.escape_debug()
-        ));
-    }
-}
-
-fn warn_of_absolute_paths<'a>(volumes: impl Iterator<Item = &'a Volume>, report: &Report) {
-    let absolute = volumes.filter(|volume| volume.path.starts_with('/'));
-    let absolute: BTreeSet<_> = absolute.map(|one| (&one.id, &one.path)).collect();
-
-    for (id, path) in absolute {
-        report.warn(format!(
-            "rollback: {} does not mount the persistent volume '{}' at the absolute path '{}' if \
-             the image has files there, so new tasks would run without its data: check the image, \
-             or first change its container_path to a relative path",
-            PROBES_IMAGES.name(),
-            id.escape_debug(),
-            path.escape_debug()
-        ));
-    }
+    });
+    hidden.collect()
 }

@@ -9,15 +9,15 @@ use client::model::Task;
 
 use super::report::{Finding, Report};
 use super::text_format;
+use crate::lasting_volumes::{Agent, Isolators, Origin};
 use crate::migrate::fleet::Machine;
 use crate::migrate::survey;
-use crate::skipped_volumes;
 use crate::workload::{Executor, ExecutorKey, Volume, Workload};
 
 /// An agent, with the flags that apply to its containers.
 pub struct Host<'a> {
     pub machine: &'a Machine,
-    pub settings: skipped_volumes::Agent,
+    pub settings: Agent,
 }
 
 pub struct Inventory<'a> {
@@ -34,15 +34,25 @@ pub struct Inventory<'a> {
 impl<'a> Host<'a> {
     fn of(machine: &'a Machine) -> Self {
         let isolation = machine.flag("isolation");
+        let isolators = isolation.map_or(Isolators::ALL, Isolators::parse);
         let default_container = machine.flag("default_container_info");
 
-        let settings = skipped_volumes::Agent {
-            // Without the flags, no warning may rest on their absence.
-            has_parent_volumes: isolation.is_none_or(skipped_volumes::has_parent_volumes),
+        let mut settings = Agent {
+            origin: Origin::of(&machine.build),
+            running: isolators,
+            next: isolators,
             default_container: default_container
                 .and_then(text_format::to_json)
                 .unwrap_or_default(),
+            is_guarded: Agent::is_guarded_with(machine.flag("disabled_guards")),
+            switches_user: machine.flag("switch_user") != Some("false"),
+            has_mesos_image: machine.flag("docker_mesos_image").is_some(),
+            is_docker_unprivileged: machine.flag("docker_unprivileged") == Some("true"),
+            ..Agent::default()
         };
+        if let Some(directory) = machine.flag("sandbox_directory") {
+            directory.clone_into(&mut settings.sandbox_directory);
+        }
         Host { machine, settings }
     }
 }
@@ -58,8 +68,8 @@ impl<'a> Inventory<'a> {
         ended.retain(|task| task.state.has_ended());
 
         let workload = Workload::read(leader, "").await.unwrap_or_else(|_| {
-            let text = "Executors, and the persistent volumes of each task, because the leader \
-                        does not answer this principal's GET_STATE";
+            let text = "Executors, and the volumes of each task, because the leader does not \
+                        answer this principal's GET_STATE";
             unseen.push((Finding::not_checked(text), None));
             Workload::default()
         });

@@ -33,7 +33,7 @@ pub struct Launch<'a> {
 }
 
 /// `text` names the effect and the remedy.
-pub fn finding(severity: Severity, cause: &'static str, text: &str) -> Finding {
+fn finding(severity: Severity, cause: &'static str, text: &str) -> Finding {
     let verb = match severity {
         Severity::Problem => "fail",
         _ => "may fail",
@@ -151,7 +151,7 @@ impl Launch<'_> {
         self.container["type"] == "DOCKER"
     }
 
-    pub fn switches_user(&self) -> bool {
+    fn switches_user(&self) -> bool {
         self.user != "root" && self.flag("switch_user") != Some("false")
     }
 

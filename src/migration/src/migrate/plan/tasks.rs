@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::inventory::{Host, Inventory};
 use super::launches::{self, Launch};
 use super::report::{Finding, Report, Severity, TaskName};
-use super::volumes;
+use super::volumes::OfTasks;
 use crate::migrate::fleet::Machine;
 use crate::restart::{self, Facts};
 
@@ -19,6 +19,7 @@ pub fn check<'a>(
     frameworks: &'a [Framework<Task>],
     machines: &'a [Machine],
     inventory: &'a Inventory<'a>,
+    volumes: &OfTasks<'_>,
     report: &mut Report<'a>,
 ) {
     let leader = machines.iter().find(|machine| machine.is_leader());
@@ -45,11 +46,15 @@ pub fn check<'a>(
         };
 
         let restart = at_restart(framework, task, agent).filter(|_| !name.has_ended);
-        for finding in restart.into_iter().chain(rules.at_launch(framework, task)) {
-            let is_new = listed.insert((finding.cause, name.framework_name, name.name));
-            if is_new || !name.has_ended {
-                report.add_task(finding, name);
-            }
+        let of_launch = rules.at_launch(framework, task);
+        let of_volumes = volumes.get(&name).iter().cloned();
+        let mut findings = Vec::from_iter(restart.into_iter().chain(of_launch).chain(of_volumes));
+
+        let key = |finding: &Finding| (finding.cause, name.framework_name, name.name);
+        findings.retain(|finding| !name.has_ended || !listed.contains(&key(finding)));
+        for finding in findings {
+            listed.insert(key(&finding));
+            report.add_task(finding, name);
         }
     }
 
@@ -124,8 +129,6 @@ impl Rules<'_> {
                 findings.push(finding);
             }
         }
-
-        findings.extend(host.and_then(|host| volumes::of_pod(&of_task, &of_executor, host)));
         findings
     }
 }
