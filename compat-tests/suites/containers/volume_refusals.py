@@ -54,6 +54,7 @@ def test_an_empty_volume_that_cannot_be_mounted_fails_its_task(tmp_path):
     with agent_with_volumes(**DEFAULTS) as site:
         message = refusal(site, site.launch(f"touch {tmp_path}/ran", resources=disks))
         assert f"'a' cannot be mounted at '{tmp_path}': {NO_IMAGE}" in message
+        assert "--disabled_guards=lasting_volumes" in message
         assert not (tmp_path / "ran").exists() and not unmounted(site.agent.master)
 
 

@@ -185,10 +185,13 @@ def test_both_name_the_tasks_that_get_an_empty_volume_after_a_switch(
     batch = Batch(site.master.address, "db", checkpoint=checkpoint)
     start(batch, "command", [volume("plain", "db"), volume("deep", "a/b")])
     start(batch, "pod", [volume("grouped")], executor={})
-    running(batch, "command", "pod")
+    start(batch, "reader", [volume("read", mode="RO")])
+    running(batch, "command", "pod", "reader")
 
     expected = {"deep": "its sandbox", "grouped": "its sandbox"}
-    assert of_both(site, tmp_path) == ({"volume_skipped": ["command", "pod"]}, expected)
+    causes = {"volume_skipped": ["command", "pod"], "read_only_volume": ["reader"]}
+    assert of_both(site, tmp_path) == (causes, expected)
+    assert any("closed to other users" in line for line in site.foreseen()["warning"])
 
     # An isolator that the operator adds for the switch does not help the running pod.
     with_isolator = site.foreseen(

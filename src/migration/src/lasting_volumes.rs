@@ -11,6 +11,7 @@
 //! | `obstacle` | Why a launch fails, and the remedy |
 //! | `persistent` | The persistent volumes that an agent of this release refuses |
 //! | `requested` | The same for the volumes of a `ContainerInfo` |
+//! | `read_only` | The volumes whose mode RO starts to hold |
 //! | `skipped` | The persistent volumes that Apache Mesos does not mount |
 //! | `users` | The volumes that a pod's task cannot write to |
 
@@ -18,6 +19,7 @@ mod agent;
 mod group;
 mod obstacle;
 mod persistent;
+mod read_only;
 mod requested;
 mod skipped;
 #[cfg(test)]
@@ -147,6 +149,7 @@ impl Launch<'_> {
 
         concerns.extend(lacks.iter().map(Concern::skipped));
         concerns.extend(users::unwritable(self));
+        concerns.extend(read_only::protected(self));
         concerns
     }
 

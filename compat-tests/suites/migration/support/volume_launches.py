@@ -16,6 +16,7 @@ CAUSES = {
     "volume_not_kept": "so its data is not kept",
     "volume_skipped": "The next launch starts without that data",
     "pod_users": "may not be writable",
+    "read_only_volume": "is read-only at",
 }
 
 

@@ -31,28 +31,38 @@ pub struct TaskRequest {
     pub user: Option<String>,
 }
 
-/// Whether a container fails without a lasting volume. `mesos run` promises that on every agent.
-pub fn is_strict(config: &ContainerConfig) -> bool {
+/// `mesos run` promises its tasks their volumes on every agent.
+pub fn is_promised(config: &ContainerConfig) -> bool {
     let task = config.task_info.as_ref();
-    Guard::LastingVolumes.is_on() || task.is_some_and(launch::mesos_run::has_launched)
+    task.is_some_and(launch::mesos_run::has_launched)
+}
+
+/// Whether a container fails without a lasting volume.
+pub fn is_strict(config: &ContainerConfig) -> bool {
+    Guard::LastingVolumes.is_on() || is_promised(config)
 }
 
 /// Fails if a task must not start with these volumes.
 pub fn admit<'a>(
-    is_strict: bool,
+    is_promised: bool,
     placements: impl IntoIterator<Item = &'a Placement>,
     skipped: &[Skipped],
 ) -> Result<(), Error> {
-    for placement in placements {
-        if let Err(obstacle) = &placement.place
-            && (is_strict || obstacle.always_refuses())
-        {
-            return Err(placement.refusal(obstacle));
+    let missing = placements.into_iter().filter_map(|placement| {
+        let obstacle = placement.place.as_ref().err()?;
+        Some((obstacle, placement.refusal(obstacle)))
+    });
+    let skipped = skipped.iter().map(|one| (&one.obstacle, one.refusal()));
+
+    for (obstacle, error) in missing.chain(skipped) {
+        if is_promised || obstacle.always_refuses() {
+            return Err(error);
+        }
+        if Guard::LastingVolumes.is_on() {
+            return Err(Error::refused(Guard::LastingVolumes.refusal(error)));
         }
     }
-
-    let refused = skipped.first().filter(|_| is_strict);
-    refused.map_or(Ok(()), |volume| Err(volume.refusal()))
+    Ok(())
 }
 
 /// Decides on the tasks of one delivery to the executor in `container`, in their order.
@@ -84,15 +94,14 @@ fn admit_task(
         let of_task = |volume| container.volumes.of_task(volume, task.in_group);
         Vec::from_iter(volumes.iter().filter_map(of_task))
     };
-    let is_strict = Guard::LastingVolumes.is_on();
     let own = placed(&task.volumes);
-    admit(is_strict, &own, &[])?;
+    admit(false, &own, &[])?;
 
     // A custom executor's task also asks for the volumes in its `ExecutorInfo`. An executor from
     // before a switch can lack them. A task in a group asks with its own container.
     if !task.in_group {
         let skipped = container.volumes.skipped();
-        admit(is_strict, &placed(&task.executor_volumes), &skipped)?;
+        admit(false, &placed(&task.executor_volumes), &skipped)?;
     }
 
     let mut notes = Vec::new();

@@ -67,7 +67,7 @@ impl Placed {
 pub async fn admit_container(agent: &Config, launch: &Launch, placed: Placed) -> Result<(), Error> {
     let config = &launch.request.config;
     let own = || placed.placements.iter().filter(|one| !one.is_pending);
-    volume_admission::admit(volume_admission::is_strict(config), own(), &[])?;
+    volume_admission::admit(volume_admission::is_promised(config), own(), &[])?;
     admit_skipped(launch, placed.skipped).await?;
 
     let mut notes = placed.notes;
@@ -85,7 +85,7 @@ pub async fn admit_container(agent: &Config, launch: &Launch, placed: Placed) ->
 
 async fn admit_skipped(launch: &Launch, skipped: Vec<Skipped>) -> Result<(), Error> {
     let config = &launch.request.config;
-    volume_admission::admit(volume_admission::is_strict(config), [], &skipped)?;
+    volume_admission::admit(volume_admission::is_promised(config), [], &skipped)?;
 
     let notes = Vec::from_iter(skipped.iter().map(Skipped::warning).map(save_first));
     launch.container.volumes.add_skipped(skipped);

@@ -437,3 +437,23 @@ fn a_release_of_ours_that_hides_its_number_counts_as_an_earlier_one() {
         ]
     );
 }
+
+#[test]
+fn the_mode_ro_concerns_only_a_task_that_can_write_through_a_link_now() {
+    let mut own = disk("a", "data");
+    own["disk"]["volume"]["mode"] = json!("RO");
+    let mut entrance = parent("data", "seen");
+    entrance["mode"] = json!("RO");
+    let count = |agent: &Agent, workload: &Workload| {
+        each(agent, workload, |launch| read_only::protected(&launch)).len()
+    };
+
+    let reader = pod(&[disk("a", "data")], mesos(&[entrance]));
+    for workload in [command(&[own.clone()], Value::Null), reader] {
+        let current = agent(Origin::Current, "posix/cpu");
+        let found = [posix(), linux(), current].map(|agent| count(&agent, &workload));
+        assert_eq!(found, [1, 0, 0]);
+    }
+    assert_eq!(count(&posix(), &command(&[own], docker(&[]))), 0);
+    assert_eq!(count(&posix(), &command(&[disk("a", "x")], Value::Null)), 0);
+}

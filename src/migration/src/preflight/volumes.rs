@@ -12,6 +12,7 @@ use agent::flags::AgentFlags;
 use agent_core::recovered::{RecoveredSlave, RecoveredState};
 use containerizer::Config;
 use daemon::forks::Daemon;
+use guards::Guard;
 use proto::mesos::Resource;
 use serde_json::Value;
 use stout::Release;
@@ -160,6 +161,19 @@ fn warn_before_switch(site: &Site<'_>, report: &Report) {
 
     if site.agent.origin != Origin::Current {
         tell_of_hidden(site, report);
+        tell_of_closing(site, report);
+    }
+}
+
+/// An agent that has exclusive volumes will probably get more. The existing ones are not changed.
+fn tell_of_closing(site: &Site<'_>, report: &Report) {
+    let links = site.config.has_mesos() && !site.agent.next.mounts;
+    let has_exclusive = site.created.iter().any(|(volume, _)| !volume.is_shared);
+    if links && has_exclusive && Guard::PrivateDirectories.is_on() {
+        report.warn(
+            "new persistent volumes will be closed to other users than root and their tasks'. If \
+             a backup or a task's second user needs one, open it with `chmod 00755`",
+        );
     }
 }
 
