@@ -191,7 +191,9 @@ def test_both_name_the_tasks_that_get_an_empty_volume_after_a_switch(
     expected = {"deep": "its sandbox", "grouped": "its sandbox"}
     causes = {"volume_skipped": ["command", "pod"], "read_only_volume": ["reader"]}
     assert of_both(site, tmp_path) == (causes, expected)
-    assert any("closed to other users" in line for line in site.foreseen()["warning"])
+    closing = "closed to other users"
+    assert closing in "".join(site.foreseen()["warning"])
+    assert closing not in "".join(site.foreseen(disabled_guards="private_directories")["warning"])
 
     # An isolator that the operator adds for the switch does not help the running pod.
     with_isolator = site.foreseen(

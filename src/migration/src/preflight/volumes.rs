@@ -141,6 +141,7 @@ pub async fn check(
         }
     }
     warn_before_switch(&site, report);
+    tell_of_closing(&site, flags, report);
 }
 
 fn warn_before_switch(site: &Site<'_>, report: &Report) {
@@ -161,15 +162,21 @@ fn warn_before_switch(site: &Site<'_>, report: &Report) {
 
     if site.agent.origin != Origin::Current {
         tell_of_hidden(site, report);
-        tell_of_closing(site, report);
     }
 }
 
 /// An agent that has exclusive volumes will probably get more. The existing ones are not changed.
-fn tell_of_closing(site: &Site<'_>, report: &Report) {
+fn tell_of_closing(site: &Site<'_>, flags: &AgentFlags, report: &Report) {
+    let names = flags.security.disabled_guards.as_deref();
+    let disabled = guards::parse(names.unwrap_or_default());
+    let is_off = disabled.is_ok_and(|all| all.contains(&Guard::PrivateDirectories));
+    if is_off || site.agent.origin == Origin::Current {
+        return;
+    }
+
     let links = site.config.has_mesos() && !site.agent.next.mounts;
     let has_exclusive = site.created.iter().any(|(volume, _)| !volume.is_shared);
-    if links && has_exclusive && Guard::PrivateDirectories.is_on() {
+    if links && has_exclusive {
         report.warn(
             "new persistent volumes will be closed to other users than root and their tasks'. If \
              a backup or a task's second user needs one, open it with `chmod 00755`",
