@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from harness import http
 from harness.batch import Batch, Json
 from harness.scripted_registry import Registry
 
@@ -87,3 +88,15 @@ def test_a_failed_download_names_its_server_and_no_password(site: Site, server: 
 
     assert "Reverting to fetching directly" in site.cluster.agent.log()
     assert site.leaks() == []
+
+
+def test_flags_show_no_password_of_a_variable(start_cluster: Callable[..., Any]) -> None:
+    variables = f'{{"DB_PASSWORD":"{PASSWORD}","PATH":"/bin:/usr/bin"}}'
+    cluster = start_cluster(executor_environment_variables=variables)
+    shown = http.get(cluster.agent.address, "/flags").json()["flags"]
+    assert shown["executor_environment_variables"] == variables.replace(PASSWORD, "***")
+    assert PASSWORD not in cluster.agent.log()
+
+    batch = Batch(cluster.master.address, "shop")
+    batch.launch(["t"], {"value": f'test "$DB_PASSWORD" = {PASSWORD}'})
+    assert batch.wait(["t"])[0]["state"] == "TASK_FINISHED"

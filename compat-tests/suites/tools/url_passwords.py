@@ -1,4 +1,4 @@
-"""No program prints the password of a ZooKeeper URL, however the URL or its flag is mistyped."""
+"""No program prints the password in a URL or a flag, however these are mistyped."""
 
 import subprocess
 from pathlib import Path
@@ -59,6 +59,19 @@ def failure(command: str, url: str, directory: Path) -> str:
 def test_an_error_has_no_password(command: str, tmp_path: Path) -> None:
     printed = [failure(command, url, tmp_path) for url in URLS]
     assert [text for text in printed if PASSWORD in text] == []
+
+
+def test_an_agent_prints_no_password_of_another_flag(tmp_path: Path) -> None:
+    login = f"me:{PASSWORD}@127.0.0.1:1"
+    flags = [f"--docker_registry={start}{login}" for start in ("", "htp://", "hdfs://")]
+    flags += [f"--docker_registry_mirror={login}"]
+    flags += [f'--executor_environment_variables={{"DB_PASSWORD":"{PASSWORD}",}}']
+
+    images = "--image_providers=docker --isolation=filesystem/linux,docker/runtime"
+    command = f"mesos-preflight agent {AGENT} --master=127.0.0.1:1 {images} {{url}}"
+    for program in command, command.replace("preflight agent", "agent"):
+        printed = [failure(program, flag, tmp_path) for flag in flags]
+        assert [text for text in printed if PASSWORD in text or "***" not in text] == []
 
 
 def test_an_error_names_a_pid_in_full(tmp_path: Path) -> None:

@@ -68,7 +68,8 @@ impl Store {
     /// Opens or creates the store. Blocks.
     pub fn open(host: Arc<dyn Host>, settings: Settings, needs: Needs) -> Result<Store, String> {
         settings.check()?;
-        if let Some(prefix) = location::prefix(&settings.registry).filter(|_| !settings.is_mirror) {
+        let shown = stout::secrets::address(&settings.registry);
+        if let Some(prefix) = location::prefix(&shown).filter(|_| !settings.is_mirror) {
             tracing::warn!(
                 "The path '{prefix}' in --docker_registry is used only for images that the \
                  registry does not serve without it, so another user's image can run. For a \

@@ -7,13 +7,18 @@
 //! | the value of a flag | [`shown`] |
 //! | a message that may quote known URLs, or parts of them | [`Redaction`] |
 //! | a message with unknown URLs | [`hide`] |
+//! | variables and parameters, as JSON or in protobuf's text format | [`settings()`] |
 //!
 //! People do not escape the `/`, `?` or `@` in their passwords, so a URL cannot be parsed first.
 //! If a part may or may not belong to a password, it is hidden.
 
+mod settings;
+
 use std::fmt;
 use std::net::Ipv6Addr;
 use std::ops::Range;
+
+pub use settings::settings;
 
 /// These name a file with secrets, or hold them.
 pub const FLAGS: [&str; 6] = [
@@ -224,7 +229,10 @@ pub fn path(given: &str) -> &str {
 pub fn shown(flag: &str, value: &str) -> String {
     match flag {
         _ if FLAGS.contains(&flag) => path(value).to_owned(),
-        "master" | "zk" | "servers" => address(value),
+        "master" | "zk" | "servers" | "docker_registry" | "docker_registry_mirror" => {
+            address(value)
+        }
+        "default_container_info" | "executor_environment_variables" | "modules" => settings(value),
         _ if value.trim_start().starts_with("zk://") => address(value),
         _ => hide(value),
     }

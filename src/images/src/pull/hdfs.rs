@@ -18,8 +18,9 @@ pub fn directory(registry: &str) -> Result<String, String> {
         .unwrap_or(registry)
         .trim_end_matches('/');
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let shown = stout::secrets::address(registry);
     let invalid =
-        |why: &str| format!("Failed to parse the agent flag --docker_registry '{registry}': {why}");
+        |why: &str| format!("Failed to parse the agent flag --docker_registry '{shown}': {why}");
     match authority.split_once(':') {
         None if authority.is_empty() => Ok(path.to_owned()),
         None => Ok(format!("{SCHEME}{authority}:{NAME_NODE_PORT}{path}")),

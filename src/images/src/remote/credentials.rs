@@ -215,7 +215,8 @@ impl Credentials {
                 Ok(Some(login)) => return Some(login),
                 Ok(None) => {}
                 Err(error) => tracing::warn!(
-                    "'{helper}' of --docker_config gave no credentials for '{registry}': {error}"
+                    "'{helper}' of --docker_config gave no credentials for '{}': {error}",
+                    stout::secrets::address(&registry)
                 ),
             }
         }

@@ -58,7 +58,7 @@ impl<'a> Target<'a> {
     fn config(self, accept: &str) -> Result<String, String> {
         let url = self.url;
         if url.contains(|letter: char| letter.is_control() || "\"\\".contains(letter)) {
-            return Err(format!("Invalid URL {url:?}"));
+            return Err(format!("Invalid URL {:?}", stout::secrets::uri(url)));
         }
         let mut config = format!("url = \"{url}\"\nheader = \"Accept: {accept}\"\n");
         config.extend(self.form.map(|form| format!("data = \"{form}\"\n")));

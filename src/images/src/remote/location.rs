@@ -12,6 +12,7 @@ pub fn check(registry: &str) -> Result<(), String> {
     {
         return Ok(());
     }
+    let registry = stout::secrets::address(registry);
     Err(format!(
         "Failed to create Docker puller: '{registry}' is neither a directory nor the URL of a registry"
     ))

@@ -191,7 +191,8 @@ impl<'a, F: FlagSet> Loading<'a, F> {
             let is_json = text.trim_start().starts_with(['{', '[']);
             let redaction = secrets::Redaction::of((!is_json).then_some(text));
             let value = redaction.apply(&secrets::shown(flag.spec.name, text));
-            FlagsError::Value { name: name.clone(), value, error: redaction.apply(&error) }
+            let error = if is_json { secrets::settings(&error) } else { redaction.apply(&error) };
+            FlagsError::Value { name: name.clone(), value, error }
         })?;
         let alias = flag.spec.alias.filter(|alias| alias.name == plain);
         self.flags.names.insert(flag.spec.name, alias.map_or(flag.spec.name, |alias| alias.name));

@@ -10,6 +10,8 @@ fn secrets_are_hidden_and_their_places_are_not() {
         ("docker_registry", "https://me:1/s@e@h/a", "https://***@h/a"),
         ("docker_registry", "file:///a@b", "file:///a@b"),
         ("docker_registry", "https://to/ken@h", "https://***@h"),
+        ("docker_registry", "https://me:a b@h", "https://***@h"),
+        ("docker_registry_mirror", "me:pw@h", "***@h"),
         ("attributes", "a:b;c:http://me:pw@h", "a:b;c:http://***@h"),
         ("attributes", "owner:ops@site", "owner:ops@site"),
         ("docker_config", r#"{"auths":{}}"#, "***"),
@@ -19,6 +21,20 @@ fn secrets_are_hidden_and_their_places_are_not() {
     ] {
         assert_eq!(shown(flag, value), expected);
     }
+}
+
+#[test]
+fn a_setting_is_hidden_by_its_name() {
+    for given in [
+        r#"{"A":"token","DB_PASSWORD":"Q","DATA":"b","PGPASSWORD" : "Q"}"#,
+        r#"{"key":"token","value":"Q"},{"key":"token_file","value":"/a"}"#,
+        "key: \"secret\"\nvalue: \"Q\"\nkey: \"a\"\nvalue: \"b\"",
+        "secret {\n type: VALUE\n value {\n data: \"Q\"\n }\n}\nname: \"secret\"",
+    ] {
+        let text = given.replace('Q', r#"Q \"Q: Q\\"#);
+        assert_eq!(settings(&text), given.replace('Q', HIDDEN));
+    }
+    assert_eq!(settings(r#"{"TOKEN":"Q"#), r#"{"TOKEN":"***""#);
 }
 
 #[test]
@@ -197,7 +213,13 @@ fn any_text_is_accepted_and_one_without_a_colon_is_unchanged() {
     for _ in 0..20_000 {
         let given = draw.odd_text() + &draw.odd_text();
         let redacted = Redaction::of([&given]).apply(&given);
-        for hidden in [address(&given), uri(&given), hide(&given), redacted] {
+        for hidden in [
+            address(&given),
+            uri(&given),
+            hide(&given),
+            settings(&given),
+            redacted,
+        ] {
             assert!(given.contains(':') || hidden == given, "{given:?}");
         }
     }
