@@ -12,6 +12,7 @@ use launch::{wait_status, warning};
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};
 use nix::unistd::{Gid, Uid, setfsgid, setfsuid, setgid, setgroups, setuid};
+use proto::mesos::environment::Variable;
 use proto::mesos::{CheckStatusInfo, CommandInfo, ContainerId, check_info, check_status_info};
 
 use super::Place;
@@ -54,8 +55,8 @@ impl Probe {
         let failed = |why| Ending::Result(Err(why));
         match target {
             Target::Command(command) => match place {
-                Place::Here { environment } => start_command(command, environment).map(Probe::Command),
-                Place::Image(task) => start_process(task.inside(command.clone())).map(Probe::Command),
+                Place::Here { environment } => start_command(&with_plain_secrets(command), environment).map(Probe::Command),
+                Place::Image(task) => start_process(task.inside(with_plain_secrets(command))).map(Probe::Command),
                 Place::Nested { agent, container } => {
                     Session::start(agent, container, command, leftover).map(|session| Probe::Session(Box::new(session)))
                 }
@@ -147,6 +148,22 @@ impl Probe {
             Probe::Session(_) | Probe::Request(_) | Probe::Tcp(_) => None,
         }
     }
+}
+
+/// An executor cannot resolve a reference. It is left out, so that the check inherits the task's
+/// variable of that name instead of an empty one.
+fn with_plain_secrets(command: &CommandInfo) -> CommandInfo {
+    let mut plain = command.clone();
+    if let Some(environment) = &mut plain.environment {
+        environment.variables.retain(|one| one.secret.is_none());
+        let values = launch::secrets::variables(command).into_iter();
+        environment.variables.extend(values.map(|(name, value)| Variable {
+            name,
+            value: Some(value),
+            ..Variable::default()
+        }));
+    }
+    plain
 }
 
 pub fn start_command(
