@@ -31,6 +31,11 @@ HOOK = """
     def DecorateDockerLaunch(request, context):
         return dict(task_environment=dict(variables=[dict(name="HOOKED", value="supplied")]))
 """
+#: It ignores the variable with the secrets, and refuses a flag that Apache Mesos lacks.
+LIKE_APACHES_EXECUTOR = """#!/bin/sh
+case "$*" in *--hide_variables*) exit 1 ;; esac
+exec env -u MESOS_TASK_SECRETS {} "$@"
+"""
 
 
 @pytest.fixture(scope="module")
@@ -75,6 +80,46 @@ def test_a_secret_that_cannot_be_delivered_fails_its_task(site: LinuxAgent) -> N
     assert "cannot provide the secret volume 'key'" in site.refusal(container([volume]))
 
 
+def health_check(variables: Json) -> Json:
+    command = {"value": 'echo "$A,$B" > $MESOS_SANDBOX/out', "environment": variables}
+    return {"type": "COMMAND", "delay_seconds": 0, "command": command}
+
+
+def test_a_check_inherits_a_secret_and_one_of_its_own_fails_the_task(site: LinuxAgent) -> None:
+    variables = environment(A=secret("hunter2"))
+    task = site.launch("sleep 1000", container(), (), health_check(variables), environment=variables)
+    site.reaches(task, "TASK_RUNNING")
+    eventually(lambda: site.output(task) == "hunter2,\n", 60, "the check has the variable")
+    site.kill(task)
+
+    task = site.launch("sleep 1000", container(), check=health_check(variables))
+    assert "secret variable 'A' of its own" in site.reaches(task, "TASK_FAILED")["message"]
+
+
+def test_a_check_outside_docker_gets_its_own_value_and_the_tasks_for_a_reference() -> None:
+    with linux_agent(None) as site:
+        check = health_check(environment(A=reference("db"), B=secret("own")))
+        task = site.launch("sleep 1000", check=check, environment=environment(A=secret("task")))
+        site.reaches(task, "TASK_RUNNING")
+        eventually(lambda: site.output(task) == "task,own\n", 60, "the check has both variables")
+        site.kill(task)
+
+
+def test_an_executor_that_knows_no_secrets_fails_only_tasks_with_one(tmp_path: Path) -> None:
+    for program in BIN_DIR.glob("mesos-*"):
+        (tmp_path / program.name).symlink_to(program)
+    executor = tmp_path / "mesos-docker-executor"
+    executor.unlink()
+    executor.write_text(LIKE_APACHES_EXECUTOR.format(BIN_DIR / executor.name))
+    executor.chmod(0o755)
+
+    with linux_agent(None, **DOCKER, launcher_dir=tmp_path) as site:
+        assert site.run("echo ran", container()) == "ran\n"
+        task = site.launch("echo ran", container(), environment=environment(A=secret("hunter2")))
+        site.reaches(task, "TASK_FAILED")
+        assert not site.output(task)
+
+
 def test_a_custom_executor_gets_a_value_and_fails_with_a_reference(site: LinuxAgent) -> None:
     launch_executor(site, "reference", environment(A=reference("db")))
     assert "secret variable 'A'" in site.reaches("reference", "TASK_FAILED")["message"]
@@ -95,8 +140,14 @@ def test_a_hook_supplies_a_reference_and_preflight_names_its_task(tmp_path: Path
         site.reaches(task, "TASK_RUNNING")
         eventually(lambda: site.output(task) == "supplied,given\n", 60, "it has its variables")
 
+        check = health_check(environment(HOOKED=reference("db")))
+        checked = site.launch("sleep 1000", container(), check=check)
+        site.reaches(checked, "TASK_RUNNING")
+
         command = [BIN_DIR / "mesos-preflight", str(site.agent.process.pid)]
         done = subprocess.run(command, capture_output=True, text=True, env=plain_environment())
-        (warning,) = [line for line in done.stdout.splitlines() if "unless a hook" in line]
-        assert f"'{task}'" in warning and "'HOOKED'" in warning
-        site.kill(task)
+        warnings = [line for line in done.stdout.splitlines() if "unless a hook" in line]
+        for name in task, checked:
+            (warning,) = [line for line in warnings if f"'{name}'" in line]
+            assert "'HOOKED'" in warning
+            site.kill(name)

@@ -90,6 +90,6 @@ pub use isolators::volume_csi::PluginVolumes;
 pub use isolators::volume_groups::VolumeGroupSettings;
 pub use launch::secrets::value as secret_value;
 pub use recovery::{Kind, Recoverable};
-pub use secrets::{FileResolver, SecretResolver, VaultResolver, check_docker_volumes, docker_variables};
+pub use secrets::{FileResolver, SecretResolver, VaultResolver, check_docker_check, check_docker_volumes, docker_variables};
 pub use steps::guard_notes::notes as guard_notes;
 pub use steps::volume_admission::TaskRequest;

@@ -24,7 +24,7 @@ use resources::Resources;
 use crate::concurrency::queues;
 use crate::{Config, ContainerId};
 pub use files::FileResolver;
-pub use for_docker::{check_docker_volumes, docker_variables};
+pub use for_docker::{check_docker_check, check_docker_volumes, docker_variables};
 pub use vault::VaultResolver;
 
 /// The largest value of a secret, in bytes.

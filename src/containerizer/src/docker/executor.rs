@@ -80,7 +80,7 @@ pub fn start_program(start: &Start) -> Result<Handle, String> {
     let config = &request.config;
     let directory = mountable(agent, &id.value, &config.directory)?;
     let mut arguments = vec![PROGRAM.to_owned()];
-    arguments.extend(program_arguments(agent, settings, config, facts, &directory)?);
+    arguments.extend(program_arguments(agent, settings, request, facts, &directory)?);
     arguments.extend(tls_flag(start, Some(&agent.launcher_dir.join(PROGRAM))));
     let output = open_logs(start)?;
     let failed = |error: std::io::Error| format!("Failed to fork executor: {}", launch::program::start_error(&error));
@@ -111,7 +111,7 @@ fn tls_flag(Start { request, logging, .. }: &Start, program: Option<&Path>) -> O
     executor.tls_flag(logging)
 }
 
-fn program_arguments(agent: &Config, settings: &Settings, config: &ContainerConfig, facts: &Facts, directory: &Path) -> Result<Vec<String>, String> {
+fn program_arguments(agent: &Config, settings: &Settings, request: &LaunchRequest, facts: &Facts, directory: &Path) -> Result<Vec<String>, String> {
     let socket = if settings.mesos_image.is_some() { &settings.mounted_socket } else { &settings.docker.socket };
     let mut arguments = vec![
         format!("--container={}", facts.name),
@@ -126,8 +126,11 @@ fn program_arguments(agent: &Config, settings: &Settings, config: &ContainerConf
     arguments.extend(facts.task_environment.get().map(|json| format!("--task_environment={json}")));
     let dns = settings.default_dns.as_ref().map(proto::json::to_string);
     arguments.extend(dns.map(|dns| format!("--default_container_dns={dns}")));
-    arguments.extend(unprivileged::user(settings, config)?.map(|user| format!("--container_user={user}")));
-    arguments.extend((!Guard::DockerEnvironment.is_on()).then(|| "--hide_variables=false".to_owned()));
+    arguments.extend(unprivileged::user(settings, &request.config)?.map(|user| format!("--container_user={user}")));
+    // The executor of Apache Mesos would leave the secrets empty. It refuses this flag, so the task fails.
+    let has_secrets = request.environment.contains_key(launch::secrets::TASK_SECRETS);
+    let hides = Guard::DockerEnvironment.is_on();
+    arguments.extend((has_secrets || !hides).then(|| format!("--hide_variables={hides}")));
     let parameters = facts.parameters();
     arguments.extend((!parameters.is_empty()).then(|| gpus::executor_argument(&parameters)));
     arguments.extend(facts.cni_addresses.get().map(|file| format!("--cni_addresses={}", file.display())));
@@ -251,7 +254,7 @@ fn command_line(
     let config: &ContainerConfig = &request.config;
     let directory = mountable(agent, id, &config.directory)?;
     let program = settings.mesos_image.as_ref().filter(|_| facts.command_task);
-    let arguments = program_arguments(agent, settings, config, facts, &directory)?;
+    let arguments = program_arguments(agent, settings, request, facts, &directory)?;
     let program = program.map(|image| {
         let path = agent.launcher_dir.join(PROGRAM).display().to_string();
         let command = CommandInfo { shell: Some(false), value: Some(path), arguments, ..CommandInfo::default() };

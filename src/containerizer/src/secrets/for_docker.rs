@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use proto::json::{self, Value};
 use proto::mesos::slave::ContainerConfig;
-use proto::mesos::{CommandInfo, ContainerInfo, volume};
+use proto::mesos::{CommandInfo, ContainerInfo, TaskInfo, volume};
 
 use super::{check_variables, resolve};
 use crate::Config;
@@ -22,11 +22,15 @@ pub(crate) async fn deliver(
         .container_info
         .iter()
         .try_for_each(check_docker_volumes)?;
+    let of_hooks = task_variables_of_hooks(target);
+    if let Some(task) = &config.task_info {
+        check_commands_of_checks(task, &of_hooks)?;
+    }
     let command = match resolve(agent, &target.id, config, true).await? {
         Some(resolved) => resolved.command_info,
         // A custom executor is itself the container.
         None if config.task_info.is_none() => unsupplied(&config.command_info, environment),
-        None => unsupplied(&config.command_info, &task_variables_of_hooks(target)),
+        None => unsupplied(&config.command_info, &of_hooks),
     };
 
     let variables = docker_variables(&command)?;
@@ -50,6 +54,33 @@ pub fn check_docker_volumes(container: &ContainerInfo) -> Result<(), String> {
             "The Docker containerizer cannot provide the secret volume '{}'. \
              Use a secret variable, or the Mesos containerizer",
             one.container_path.escape_debug()
+        )),
+        None => Ok(()),
+    }
+}
+
+fn check_commands_of_checks(
+    task: &TaskInfo,
+    of_hooks: &BTreeMap<String, String>,
+) -> Result<(), String> {
+    let health = task.health_check.iter().flat_map(|check| &check.command);
+    let general = task.check.iter().flat_map(|check| &check.command);
+    let mut commands = health.chain(general.map(|check| &check.command));
+    let of_task = task.command.as_ref();
+    commands.try_for_each(|check| check_docker_check(&unsupplied(check, of_hooks), of_task))
+}
+
+/// Refuses a secret that only the command of a check has. `docker exec` gives a check the
+/// variables of its task, and no others.
+pub fn check_docker_check(check: &CommandInfo, task: Option<&CommandInfo>) -> Result<(), String> {
+    let of_task = task.iter().flat_map(|command| &command.environment);
+    let names = Vec::from_iter(of_task.flat_map(|all| &all.variables).map(|one| &one.name));
+    let mut own = check.environment.iter().flat_map(|all| &all.variables);
+    match own.find(|one| one.secret.is_some() && !names.contains(&&one.name)) {
+        Some(one) => Err(format!(
+            "A check in Docker cannot have the secret variable '{}' of its own. \
+             Give the variable to the task, whose checks inherit it",
+            one.name.escape_debug()
         )),
         None => Ok(()),
     }

@@ -12,13 +12,30 @@ use super::{Report, checkpoints};
 pub fn check(flags: &AgentFlags, found: &RecoveredState, report: &Report) {
     let runs = found.slave.iter().flat_map(checkpoints::runs);
     for run in runs.filter(|run| run.containerizer() == Some("docker")) {
-        if let Some(cause) = run.executor().and_then(|info| obstacle(flags, info)) {
+        let of_executor = run.executor().and_then(|info| obstacle(flags, info));
+        if let Some(cause) = of_executor.or_else(|| obstacle_of_health_check(&run)) {
             let (framework, id) = &run.key;
             report.warn(escaped(&format!(
                 "the next launch of '{id}' of framework {framework} {cause}"
             )));
         }
     }
+}
+
+/// The checkpoint of a task omits its general check.
+fn obstacle_of_health_check(run: &checkpoints::Run<'_>) -> Option<String> {
+    let task = run.tasks().find(|_| run.own_executor().is_none())?;
+    let check = task
+        .info
+        .as_ref()?
+        .health_check
+        .as_ref()?
+        .command
+        .as_ref()?;
+    let cause = containerizer::check_docker_check(check, run.executor()?.command.as_ref()).err()?;
+    Some(format!(
+        "fails unless a hook supplies its secret variables: {cause}"
+    ))
 }
 
 fn obstacle(flags: &AgentFlags, executor: &ExecutorInfo) -> Option<String> {
