@@ -323,9 +323,9 @@ public class States {
   }
 
   static void logMistakes() throws Exception {
-    fails(IllegalArgumentException.class, "127.0.0.1:x", () -> new Log(1, directory + "/x", "127.0.0.1:x", 10, TimeUnit.SECONDS, "/x"));
-    fails(IllegalArgumentException.class, "127.0.0.1:x", () -> new LogState("127.0.0.1:x", 10, TimeUnit.SECONDS, "/x", 1, directory + "/x", 3));
-    fails(IllegalArgumentException.class, "127.0.0.1:x", () -> new ZooKeeperState("127.0.0.1:x", 10, TimeUnit.SECONDS, "/x"));
+    fails(IllegalArgumentException.class, "127.0.0.1:***", () -> new Log(1, directory + "/x", "127.0.0.1:x", 10, TimeUnit.SECONDS, "/x"));
+    fails(IllegalArgumentException.class, "127.0.0.1:***", () -> new LogState("127.0.0.1:x", 10, TimeUnit.SECONDS, "/x", 1, directory + "/x", 3));
+    fails(IllegalArgumentException.class, "127.0.0.1:***", () -> new ZooKeeperState("127.0.0.1:x", 10, TimeUnit.SECONDS, "/x"));
     fails(IllegalArgumentException.class, "quorum", () -> new Log(0, directory + "/x", Collections.emptySet()));
     fails(IllegalArgumentException.class, "Failed to parse 'x'", () -> new Log(1, directory + "/x", Collections.singleton("x")));
     java.nio.file.Files.write(java.nio.file.Paths.get(directory, "file"), new byte[1]);

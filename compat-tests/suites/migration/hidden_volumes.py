@@ -330,7 +330,7 @@ def test_a_reused_task_id_that_gained_a_volume_does_not_keep_its_first_sandbox(n
 
 @pytest.mark.parametrize("path", ["data", "./data/part"])
 def test_a_parent_volume_over_a_host_volume_does_not_keep_its_sandbox(node, tmp_path, path):
-    site = node("ours", **FLAGS)
+    site = node("ours", disabled_guards="lasting_volumes", **FLAGS)
     batch = Writers(site).batch
     source = {"type": "SANDBOX_PATH", "sandbox_path": {"type": "PARENT", "path": path}}
     shared = {"container_path": "shared", "mode": "RW", "source": source}
