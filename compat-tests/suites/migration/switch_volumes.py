@@ -185,7 +185,8 @@ def test_both_name_the_tasks_that_get_an_empty_volume_after_a_switch(
     batch = Batch(site.master.address, "db", checkpoint=checkpoint)
     start(batch, "command", [volume("plain", "db"), volume("deep", "a/b")])
     start(batch, "pod", [volume("grouped")], executor={})
-    start(batch, "reader", [volume("read", mode="RO")])
+    batch.accept(lambda _: [{"type": "CREATE", "create": {"volumes": [volume("read")]}}])
+    start(batch, "reader", [volume("read", mode="RO")], create=False)
     running(batch, "command", "pod", "reader")
 
     expected = {"deep": "its sandbox", "grouped": "its sandbox"}
