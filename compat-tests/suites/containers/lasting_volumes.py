@@ -119,6 +119,17 @@ def test_a_volume_whose_isolator_is_off_fails_every_kind_of_task(tmp_path):
         assert not os.listdir(tmp_path)
 
 
+@OURS
+@NEEDS_IMAGES
+def test_a_mount_whose_path_ends_alike_does_not_stand_in_for_a_volume(tmp_path):
+    with agent_with_volumes(**plain_image.flags(tmp_path)) as site:
+        for path in ("data", "/data"):
+            one = external("docker/volume") | {"container_path": path}
+            volumes = [one, mapped(tmp_path, "/opt/data", "RO")]
+            message = site.refusal(plain_image.IN_IMAGE | {"volumes": volumes})
+            assert f"at '{path}': it needs the isolator 'docker/volume'" in message
+
+
 def with_executors_volume(name, one):
     def make(offer):
         task = in_custom_executor(name, "true")(offer)

@@ -15,6 +15,7 @@ use proto::mesos::volume::source::{self, sandbox_path};
 use super::reach::{self, plain};
 use super::site::overlap;
 use super::{Obstacle, Placement};
+use crate::Config;
 use crate::error::Error;
 use crate::isolators::{docker_volume, volume_csi};
 use crate::steps::confinement::host_path;
@@ -152,15 +153,22 @@ fn path_in_sandbox(path: &str) -> Option<PathBuf> {
 /// Whether a launch mounts something at this `container_path`. Older releases of Apache Mesos mount
 /// with commands. A link in an image can lead the mount elsewhere, so `false` proves nothing there.
 #[allow(deprecated, reason = "checkpoints still have `pre_exec_commands`")]
-pub fn is_mounted(info: &ContainerLaunchInfo, config: &ContainerConfig, path: &str) -> bool {
-    let path = plain(path);
+pub fn is_mounted(
+    agent: &Config,
+    info: &ContainerLaunchInfo,
+    config: &ContainerConfig,
+    path: &str,
+) -> bool {
     let place = match &config.rootfs {
-        Some(_) => path.strip_prefix("/").unwrap_or(&path).to_owned(),
+        Some(rootfs) => {
+            let inside = agent.sandbox_directory.join(path);
+            Path::new(rootfs).join(inside.strip_prefix("/").unwrap_or(&inside))
+        }
         None => Path::new(&config.directory).join(path),
     };
 
     let commands = info.pre_exec_commands.iter();
     let targets = info.mounts.iter().map(|mount| &mount.target);
     let mut targets = targets.chain(commands.flat_map(|command| &command.arguments));
-    targets.any(|target| Path::new(target).ends_with(&place))
+    targets.any(|target| Path::new(target) == place)
 }

@@ -38,7 +38,7 @@ pub async fn run(
     launch.isolated = isolators
         .prepare(id, &prepared.config, launch.with_secrets())
         .await?;
-    Ok(volumes::complete(launch, prepared).await?)
+    Ok(volumes::complete(agent, launch, prepared).await?)
 }
 
 fn record(

@@ -122,7 +122,7 @@ fn skipped(
         if agent.isolation.has(name) {
             one.obstacle = Obstacle::StartedWithout;
         }
-        !info.is_some_and(|info| lasting::is_mounted(info, asking.config, &one.path))
+        !info.is_some_and(|info| lasting::is_mounted(agent, info, asking.config, &one.path))
     });
     skipped
 }

@@ -138,8 +138,13 @@ pub async fn prepare(
 }
 
 /// Runs after the isolators, because `filesystem/shared` and plug-ins can mount volumes too.
-pub async fn complete(launch: &mut Launch, mut prepared: Prepared) -> Result<(), Error> {
-    let is_mounted = |path: &str| lasting::is_mounted(&launch.isolated, &prepared.config, path);
+pub async fn complete(
+    agent: &Config,
+    launch: &mut Launch,
+    mut prepared: Prepared,
+) -> Result<(), Error> {
+    let (info, config) = (&launch.isolated, &prepared.config);
+    let is_mounted = |path: &str| lasting::is_mounted(agent, info, config, path);
     let is_missing = |one: &Skipped| one.obstacle == Obstacle::Indirect || !is_mounted(&one.path);
     prepared.skipped.retain(is_missing);
     admit_skipped(launch, prepared.skipped).await?;
