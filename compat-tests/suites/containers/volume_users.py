@@ -223,6 +223,18 @@ def test_a_reader_cannot_delete_rows_and_its_neighbor_still_writes(flags):
         site.run("echo last >>data/rows", resources=(volume(),))
 
 
+def test_a_reader_keeps_the_restrictions_of_its_disk():
+    with agent_with_volumes(**DEFAULTS) as site:
+        directory = directory_of(site)
+        restricted = ["-t", "tmpfs", "-o", "nosuid,nodev,noexec", "none", directory]
+        subprocess.run(["mount", *restricted], check=True)
+        try:
+            output = site.run("findmnt -no VFS-OPTIONS -T data/", resources=(volume(mode="RO"),))
+        finally:
+            subprocess.run(["umount", "--lazy", directory], check=True)
+        assert output.splitlines()[-1].startswith("ro,nosuid,nodev,noexec")
+
+
 def test_a_link_that_stays_writable_is_announced():
     both = [sandbox_path("PARENT", "shared/in", "in") | {"mode": "RO"}]
     both.append(sandbox_path("PARENT", "shared/out", "out"))

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use guards::Held;
 use linux::mounts::{self, Mount};
 use nix::mount::{MsFlags, mount};
+use nix::sys::statvfs::{FsFlags, statvfs};
 use proto::mesos::slave::{ContainerFileOperation, ContainerLaunchInfo, ContainerMountInfo};
 use proto::mesos::slave::container_file_operation::Parameters;
 
@@ -150,9 +151,23 @@ fn make_from(source: Option<Held>, one: &ContainerMountInfo, untrusted: &Untrust
     if flags.contains(MsFlags::MS_BIND | MsFlags::MS_RDONLY) {
         // The kernel does not do both at once; `target` is what lies below the mount.
         let mounted = untrusted.find(&one.target)?;
-        mounts::make_read_only(&path_of(mounted.as_ref(), &one.target))?;
+        let path = path_of(mounted.as_ref(), &one.target);
+        if one.source() == one.target { forbid_writes(&path)? } else { mounts::make_read_only(&path)? }
     }
     Ok(())
+}
+
+/// For a directory that is mounted over itself, and must keep its other restrictions. A remount
+/// lifts those that it does not name, or fails in a user namespace.
+fn forbid_writes(path: &Path) -> nix::Result<()> {
+    let current = statvfs(path)?.flags();
+    let mut flags = MsFlags::MS_BIND | MsFlags::MS_REMOUNT | MsFlags::MS_RDONLY;
+    flags.set(MsFlags::MS_NOSUID, current.contains(FsFlags::ST_NOSUID));
+    flags.set(MsFlags::MS_NODEV, current.contains(FsFlags::ST_NODEV));
+    flags.set(MsFlags::MS_NOEXEC, current.contains(FsFlags::ST_NOEXEC));
+
+    let none: Option<&str> = None;
+    mount(none, path, none, flags, none)
 }
 
 /// A mount needs something to cover: a directory, or a file if its source is one.
