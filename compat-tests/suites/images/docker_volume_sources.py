@@ -56,6 +56,12 @@ def test_a_host_path_is_mounted_with_its_mode(site, tmp_path):
     assert os.listdir(tmp_path) == ["rows"]
 
 
+def test_a_task_runs_without_a_read_only_host_path_that_is_missing(site, tmp_path):
+    volumes = [host(tmp_path / "missing", path="/bin/busybox", mode="RO")]
+    assert site.run("echo started", container(volumes), user="root") == "started\n"
+    assert not os.listdir(tmp_path)
+
+
 def test_a_host_path_that_a_parameter_repeats_is_mounted_once(site, tmp_path):
     parameters = [{"key": "volume", "value": f"{tmp_path}:/data"}]
     site.run("touch /data/rows", container([host(tmp_path)], parameters=parameters), user="root")

@@ -148,6 +148,12 @@ fn host_parameter(
         return Ok(Err(Obstacle::Impossible(reason.to_owned())));
     }
 
+    // Docker would create a directory on the host, and fail if the image has a file at that path.
+    if !is_writable && !Path::new(&host.path).exists() {
+        let reason = "the agent does not find its HOST_PATH";
+        return Ok(Err(Obstacle::Impossible(reason.to_owned())));
+    }
+
     let mode = if is_writable { "rw" } else { "ro" };
     let propagation = match host.mount_propagation.as_ref().map(|one| one.mode()) {
         Some(Propagation::Bidirectional) => ",rshared",
