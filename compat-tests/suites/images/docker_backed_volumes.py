@@ -273,6 +273,7 @@ def test_doctor_names_the_tasks_that_an_earlier_agent_started_without_backing(
     mapped = start(declaring(mapping("data")), volume("a"))
     on_host = start(declaring(mapping(tmp_path)))
     exact = start(declaring(mapping("data", "/db/data")), volume("b"))
+    asked = start(declaring(mapping(tmp_path), volume="/db/data"))
 
     node.replace("ours")
     own.agent = node.agent
@@ -288,12 +289,12 @@ def test_doctor_names_the_tasks_that_an_earlier_agent_started_without_backing(
     for name in (mapped, on_host):
         (line,) = [one for one in text.splitlines() if f"'docker cp -a {name}:/db/data " in one]
         assert re.search(rf"\b{tasks[name]}\b", line)
-    assert {mapped, on_host, exact, backed} <= set(dockerd.names("--filter", "status=running"))
+    assert {mapped, on_host, exact, asked, backed} <= set(dockerd.names("--filter", "status=running"))
     assert not any((directory_of(own) / "data").iterdir())
 
     # Doctor's remedy.
     dockerd.docker("cp", "-a", f"{mapped}:/db/data", str(directory_of(own)))
-    dockerd.docker("kill", mapped, on_host, exact, backed)
+    dockerd.docker("kill", mapped, on_host, exact, asked, backed)
     own.until_idle()
     assert own.run("cat /db/data/rows", declaring(mapping("data")), resources=(volume(),)) == "row\n"
     own.batch.scheduler.close()

@@ -128,8 +128,8 @@ pub(crate) struct Facts {
     pub command_task: bool,
     /// The name of the container with an orphan's executor, if that has one of its own.
     pub orphaned_executor: Option<String>,
-    /// Those that a container from before a restart has asked for in its `ContainerInfo`.
-    pub recovered_volumes: Vec<proto::mesos::Volume>,
+    /// What a container from before a restart has asked for.
+    pub recovered_info: proto::mesos::ContainerInfo,
     /// Parameters of `docker run` that the agent adds to those of the framework.
     pub added_parameters: OnceLock<Vec<Parameter>>,
     /// Those for volumes.
@@ -149,7 +149,7 @@ pub(crate) struct Facts {
 impl Facts {
     /// Of a container that may not be there yet.
     pub fn new(name: String, command_task: bool) -> Facts {
-        Facts { name, command_task, orphaned_executor: None, recovered_volumes: Vec::new(), added_parameters: OnceLock::new(), volume_parameters: OnceLock::new(), task_environment: OnceLock::new(), cni_addresses: OnceLock::new(), drop_in: OnceLock::new(), hierarchies: OnceLock::new(), pid: Mutex::new(None) }
+        Facts { name, command_task, orphaned_executor: None, recovered_info: Default::default(), added_parameters: OnceLock::new(), volume_parameters: OnceLock::new(), task_environment: OnceLock::new(), cni_addresses: OnceLock::new(), drop_in: OnceLock::new(), hierarchies: OnceLock::new(), pid: Mutex::new(None) }
     }
 
     /// All parameters that the agent adds.

@@ -268,7 +268,7 @@ async fn after_a_restart_known_containers_are_watched_and_orphans_end() {
         forked_pid,
         directory: place.root.join("sandboxes").join(id),
         kind: Kind::Mesos,
-        volumes: Vec::new(),
+        info: Default::default(),
     };
 
     let (second, mut exited) = place.containerizer();

@@ -207,7 +207,7 @@ impl Shell {
             container: container.container.as_str().to_owned(),
             forked_pid: container.forked_pid.and_then(|pid| i32::try_from(pid).ok()),
             kind: kind(&container),
-            volumes: container.executor_info.container.map(|info| info.volumes).unwrap_or_default(),
+            info: container.executor_info.container.unwrap_or_default(),
             directory: PathBuf::from(container.directory),
         });
         let containers: Vec<Recoverable> = containers.collect();

@@ -209,7 +209,7 @@ pub fn recover(agent: &Arc<Config>, target: &Target, placements: &Arc<Placements
             placements.add_skipped(outcome.skipped);
         }
 
-        let asked = target.facts.recovered_volumes.clone();
+        let asked = target.facts.recovered_info.volumes.clone();
         let paths = asked.iter().filter_map(host_path).map(Path::to_owned);
         let dependency = Dependency::file_systems(paths);
         let find = move || sources::started_without(&layout, &asked);
@@ -221,7 +221,12 @@ pub fn recover(agent: &Arc<Config>, target: &Target, placements: &Arc<Placements
 }
 
 async fn hidden_in(target: &Target, layout: &Layout, image: String) -> Outcome {
-    let mounts = layout.mounts.iter();
+    // A framework can ask for an anonymous volume, such as for `node_modules` in a host directory.
+    let info = target.facts.recovered_info.docker.iter();
+    let parameters = info.flat_map(|info| &info.parameters);
+    let asked = Vec::from_iter(parameters.filter_map(Mount::of_parameter).map(|one| one.at));
+
+    let mounts = layout.mounts.iter().filter(|one| !asked.contains(&one.at));
     let anonymous = mounts.filter(|mount| mount.origin == Origin::Anonymous);
     let declared = Declared::new(image, anonymous.map(|mount| mount.at.clone()).collect());
     let anonymous = Vec::from_iter(&declared.paths);

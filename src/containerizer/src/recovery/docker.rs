@@ -89,7 +89,7 @@ pub(super) async fn recover(
         forked_pid,
         directory,
         kind,
-        volumes,
+        info,
     } in executors
     {
         tracing::info!(target: "docker.cpp", "Recovering container {id}");
@@ -97,7 +97,7 @@ pub(super) async fn recover(
             .get(id.as_str())
             .map_or_else(|| container_name(&id), |name| (*name).to_owned());
         let mut facts = Facts::new(name, kind == Kind::DockerTask);
-        facts.recovered_volumes = volumes;
+        facts.recovered_info = info;
         findings.add(
             Container::new(&id, Some(directory), Some(facts)),
             forked_pid,

@@ -32,8 +32,8 @@ pub struct Recoverable {
     pub directory: PathBuf,
     /// Who runs it.
     pub kind: Kind,
-    /// Those of its `ContainerInfo`. A Docker container has no other record of them.
-    pub volumes: Vec<proto::mesos::Volume>,
+    /// What it has asked for. A Docker container has no other record of that.
+    pub info: proto::mesos::ContainerInfo,
 }
 
 #[derive(Default)]
