@@ -1,14 +1,17 @@
 """Which users can read and write a persistent volume: those of its pod, readers, and strangers."""
 
+import json
 import pathlib
 import pwd
 import subprocess
+import tempfile
 
 import pytest
 
-from harness import cgroups, plain_image
+from harness import cgroups, messages, plain_image
 from harness.batch import Batch
 from harness.guarded import mapped, sandbox_path, with_volumes
+from harness.linux_agent import linux_agent
 from harness.persistent_volumes import agent_with_volumes, directory_of, unmounted, volume
 from harness.v1_scheduler import capabilities
 from harness.waiting import eventually
@@ -31,6 +34,7 @@ pytestmark = [
 ]
 POSTGRES = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres"), default=None)
 LINKS = {"isolation": "volume/sandbox_path"}
+DAEMON = {"user": "daemon", "group": "daemon", "extra_groups": []}
 COMMON = [volume("a", "shared")]
 WRITABLE = "is writable, although its mode is RO. A read-only volume needs the isolators"
 
@@ -100,6 +104,37 @@ def test_a_sidecar_takes_no_directory_from_a_database():
         subprocess.run(["chown", "bin", directory_of(site, "b")], check=True)
         start_group(site, "next", sidecar, disks=[volume("b", "shared")])
         assert owner(directory_of(site, "b")) == "bin"
+
+
+@pytest.fixture
+def root():
+    """That of a MOUNT disk. Only root can reach `tmp_path`."""
+    with tempfile.TemporaryDirectory() as name:
+        subprocess.run(["mount", "--bind", name, name], check=True)
+        pathlib.Path(name).chmod(0o755)
+        yield pathlib.Path(name)
+        subprocess.run(["umount", "--lazy", name], check=True)
+
+
+def test_the_writers_of_a_destroyed_volume_cannot_write_to_its_mount_disk(root):
+    source = {"type": "MOUNT", "mount": {"root": str(root)}}
+    disk = messages.scalar("disk", 1.0, role="dev", disk={"source": source})
+    resources = json.dumps([*messages.resources(8, 8192, 1000), disk])
+    volumes = {"volumes": [volume("a", "shared", source=source)]}
+
+    def may_write():
+        return subprocess.run(["test", "-w", "."], cwd=root, **DAEMON).returncode == 0
+
+    with linux_agent(resources=resources, **DEFAULTS) as site:
+        site.batch.accept(lambda _: [{"type": "CREATE", "create": volumes}])
+        tasks = in_pod("db", "nobody", "touch data/rows"), in_pod("sidecar", "daemon", "true")
+        start_group(site, "pod", *tasks, disks=volumes["volumes"])
+        assert may_write()
+
+        end(site, "db", "sidecar")
+        site.batch.accept(lambda _: [{"type": "DESTROY", "destroy": volumes}])
+        eventually(lambda: not (root / "rows").exists(), 60, "the disk is empty")
+        assert not may_write()
 
 
 def test_a_shared_volume_is_linked_and_keeps_its_owner_and_mode():

@@ -20,10 +20,16 @@ pub fn remove_directory(path: &Path) -> io::Result<()> {
     }))
 }
 
-/// As [`remove_directory`], but keeps the directory and what is mounted on it.
+/// As [`remove_directory`], but keeps the directory and what is mounted on it. The users that a pod
+/// has let write there lose that right, because the disk's next volume has the same directory.
 pub fn empty_directory(path: &Path) -> io::Result<()> {
     unless_missing(path.canonicalize().and_then(|path| {
         detach_all(|target| target.starts_with(&path) && target != path)?;
+        match guards::Held::trusted(&path).and_then(|held| held.forget_writers()) {
+            // An agent that may not change the list has added nothing to it.
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {}
+            forgotten => forgotten?,
+        }
         std::fs::read_dir(&path)?.try_for_each(|entry| {
             let entry = entry?;
             unless_missing(if entry.file_type()?.is_dir() {

@@ -58,6 +58,10 @@ fn with_entry(list: &[u8], mode: u32, entry: (u16, u32), rights: u16) -> Vec<u8>
     for key in [entry, (MASK, NO_ID)] {
         *entries.entry(key).or_default() |= rights;
     }
+    encode(entries)
+}
+
+fn encode(entries: Entries) -> Vec<u8> {
     let mut bytes = VERSION.to_vec();
     for ((kind, id), rights) in entries {
         bytes.extend(kind.to_le_bytes());
@@ -101,6 +105,18 @@ impl Held {
             return Ok(());
         }
         self.grant((USER, uid), ALL, 0)
+    }
+
+    /// Removes the entries that give a user all rights.
+    pub fn forget_writers(&self) -> io::Result<()> {
+        let _alone = CHANGING.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = parse(&self.list_of_rights()?, 0);
+        let before = entries.len();
+        entries.retain(|(kind, _), rights| *kind != USER || *rights != ALL);
+        if entries.len() == before {
+            return Ok(());
+        }
+        self.set_list_of_rights(&encode(entries))
     }
 
     /// With an access control list, the mode only limits the group's rights, and gives none.
@@ -159,8 +175,17 @@ impl Held {
     fn grant(&self, entry: (u16, u32), rights: u16, fallback_mode: u32) -> io::Result<()> {
         let _alone = CHANGING.lock().unwrap_or_else(PoisonError::into_inner);
         let metadata = self.metadata()?;
-        let path = CString::new(self.path().into_os_string().into_vec())?;
         let list = with_entry(&self.list_of_rights()?, metadata.mode(), entry, rights);
+        match self.set_list_of_rights(&list) {
+            Err(error) if error.raw_os_error() == Some(libc::EOPNOTSUPP) => {
+                self.chmod(metadata.mode() | fallback_mode)
+            }
+            set => set,
+        }
+    }
+
+    fn set_list_of_rights(&self, list: &[u8]) -> io::Result<()> {
+        let path = CString::new(self.path().into_os_string().into_vec())?;
         // SAFETY: both texts end with NUL, and the list has the size that is told.
         let set = unsafe {
             libc::setxattr(
@@ -171,10 +196,7 @@ impl Held {
                 0,
             )
         };
-        match Errno::result(set) {
-            Err(Errno::EOPNOTSUPP) => self.chmod(metadata.mode() | fallback_mode),
-            set => Ok(set.map(drop)?),
-        }
+        Ok(Errno::result(set).map(drop)?)
     }
 }
 
