@@ -107,7 +107,13 @@ def test_launches_beyond_the_bound_wait_without_a_thread(site):
         assert_monitoring_answers(site)
         for name in blocked:
             shut_down(site, name)
-        destroy(site, killed)
+
+        # A queued launch has no runtime directory yet.
+        container = site.sandbox(killed).name
+        assert container in http.get(site.agent.address, "/containerizer/debug").text
+        shut_down(site, killed)
+        site.end(killed)
+        eventually(lambda: container not in http.get(site.agent.address, "/containerizer/debug").text, 30)
     site.finish(queued)
     assert "TASK_FINISHED" not in {site.end(name)["state"] for name in blocked}
 

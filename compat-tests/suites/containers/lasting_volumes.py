@@ -130,6 +130,27 @@ def test_a_mount_whose_path_ends_alike_does_not_stand_in_for_a_volume(tmp_path):
             assert f"at '{path}': it needs the isolator 'docker/volume'" in message
 
 
+@OURS
+def test_a_drivers_volume_covers_no_volume_of_the_host(tmp_path):
+    flags = {"isolation": "filesystem/linux,docker/volume"}
+    with agent_with_volumes(environment=with_driver(tmp_path), **flags) as site:
+        covered = with_volumes(external("docker/volume"), mapped(tmp_path, "data/logs"))
+        assert "at 'data/logs': another volume is at that path" in site.refusal(covered)
+
+        beside = with_volumes(external("docker/volume"), mapped(tmp_path, "logs"))
+        site.run("touch data/rows logs/lines", beside)
+        assert (tmp_path / "db/rows").exists() and (tmp_path / "lines").exists()
+
+
+@pytest.mark.ours_only("1.11.0 ignores the mode of a path that is mapped to itself")
+def test_a_path_that_is_mapped_to_itself_is_read_only_unless_it_has_the_sandbox(tmp_path):
+    (tmp_path / "rows").write_text("row")
+    with agent_with_volumes() as site:
+        above = site.agent.work_dir.parent
+        volumes = with_volumes(*(mapped(one, str(one), "RO") for one in (tmp_path, above)))
+        assert site.run(f"rm {tmp_path}/rows; cat {tmp_path}/rows", volumes) == "row"
+
+
 def with_executors_volume(name, one):
     def make(offer):
         task = in_custom_executor(name, "true")(offer)

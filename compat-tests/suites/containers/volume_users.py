@@ -102,8 +102,18 @@ def test_a_sidecar_takes_no_directory_from_a_database():
         # An operator has prepared this volume for a database that starts as root.
         change_framework(site)
         subprocess.run(["chown", "bin", directory_of(site, "b")], check=True)
-        start_group(site, "next", sidecar, disks=[volume("b", "shared")])
+        database = in_pod("mysql", "root", "true")
+        start_group(site, "next", sidecar, database, disks=[volume("b", "shared")])
         assert owner(directory_of(site, "b")) == "bin"
+
+
+def test_an_empty_volume_passes_from_an_earlier_pods_user_to_the_next():
+    with agent_with_volumes(**DEFAULTS) as site:
+        start_group(site, "one", in_pod("old", "daemon", "true"), disks=COMMON)
+        end(site, "old")
+        start_group(site, "two", in_pod("new", "nobody", "touch data/rows"), disks=COMMON)
+        assert owner(directory_of(site)) == "nobody"
+        assert not can_read("daemon", directory_of(site) / "rows")
 
 
 @pytest.fixture

@@ -196,9 +196,10 @@ fn mount(
         }
     };
     let target = mount_point(config, sandbox_directory, &volume.container_path, source.is_dir())?;
-    let read_only = if read_only { libc::MS_RDONLY } else { 0 };
-    if source != target {
-        mounts.push(rootfs::bind(&source, &target, libc::MS_REC | read_only));
+    // A path that is mapped to itself needs a mount only to be read-only. The task's sandbox must stay writable.
+    let has_sandbox = || source.canonicalize().and_then(|real| Ok(sandbox.canonicalize()?.starts_with(real))).unwrap_or(true);
+    if source != target || (read_only && !has_sandbox()) {
+        mounts.push(rootfs::bind(&source, &target, libc::MS_REC | if read_only { libc::MS_RDONLY } else { 0 }));
     }
     Ok(mounts)
 }

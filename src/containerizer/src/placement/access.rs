@@ -102,9 +102,8 @@ pub fn open_to(work_dir: &Path, sandbox: &Path, volume: &Resource, writers: &[Wr
 
         let executor = Held::trusted(sandbox)?;
         let of_executor = executor.metadata()?.uid();
-        // A sidecar must not take the directory of a database that runs as the executor's user.
-        let is_in_use = writers.iter().any(|one| one.user.0 == of_executor)
-            || has_task_of(&executor, of_executor);
+        let has_user =
+            |uid| writers.iter().any(|one| one.user.0 == uid) || has_task_of(&executor, uid);
 
         // A new part gets the volume's owner, so all are made before that changes.
         let location = top.location()?;
@@ -115,10 +114,17 @@ pub fn open_to(work_dir: &Path, sandbox: &Path, volume: &Resource, writers: &[Wr
         for Writer { part, user } in writers.iter().filter(|one| one.user.0 != 0) {
             let directory = top.find(part)?;
             let owner = directory.metadata()?.uid();
-            if owner == 0 || (owner == of_executor && !is_in_use) {
+
+            // A sidecar must not take a database's directory. A database that starts as root can
+            // switch to any user.
+            let is_in_use = has_user(owner) || (owner != of_executor && has_user(0));
+            if owner != 0 && is_in_use {
+                directory.let_write(user.0, user.1)?;
+            } else if owner == of_executor {
                 directory.share_with(user.0)?;
             } else {
-                directory.let_write(user.0, user.1)?;
+                // An earlier pod's user must not keep access, as on a MOUNT disk that is used again.
+                directory.chown(user.0, directory.metadata()?.gid())?;
             }
         }
         Ok(())

@@ -56,6 +56,7 @@ impl Asking<'_> {
                 Some(name) => self
                     .is_lasting(volume)
                     .then_some(Obstacle::NeedsIsolator(name)),
+                None if self.is_covered(volume) => Some(Obstacle::OtherVolume),
                 None => self.misses_mount(volume).then_some(Obstacle::Indirect),
             };
             Some(Skipped {
@@ -95,6 +96,14 @@ impl Asking<'_> {
             && host_path(volume).is_some_and(is_target)
     }
 
+    /// The volumes of drivers and plugins are mounted last, over those of the host.
+    fn is_covered(&self, volume: &Volume) -> bool {
+        let path = plain(&volume.container_path);
+        let covers =
+            |other: &Volume| is_external(other) && path.starts_with(plain(&other.container_path));
+        !is_external(volume) && self.volumes().iter().any(covers) && is_storage(volume)
+    }
+
     /// Whether the volume's source is the mount point of storage that is mounted only in another
     /// namespace, or only in the image. The container would get the directory beneath that.
     fn misses_mount(&self, volume: &Volume) -> bool {
@@ -123,6 +132,10 @@ fn isolator_of(volume: &Volume) -> Option<&'static str> {
     }
 }
 
+fn is_external(volume: &Volume) -> bool {
+    docker_volume::is_docker_volume(volume) || volume_csi::is_csi_volume(volume)
+}
+
 /// Whether the volume keeps data by itself. Blocks.
 fn is_storage(volume: &Volume) -> bool {
     // A path that does not exist yet may be meant as a directory.
@@ -132,9 +145,7 @@ fn is_storage(volume: &Volume) -> bool {
             .is_ok_and(|it| !it.is_dir() && !it.is_file())
     };
 
-    docker_volume::is_docker_volume(volume)
-        || volume_csi::is_csi_volume(volume)
-        || (volume.mode() == Mode::Rw && host_path(volume).is_some_and(holds_data))
+    is_external(volume) || (volume.mode() == Mode::Rw && host_path(volume).is_some_and(holds_data))
 }
 
 /// The source of a volume in the container's own sandbox.

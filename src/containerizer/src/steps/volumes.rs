@@ -145,7 +145,9 @@ pub async fn complete(
 ) -> Result<(), Error> {
     let (info, config) = (&launch.isolated, &prepared.config);
     let is_mounted = |path: &str| lasting::is_mounted(agent, info, config, path);
-    let is_missing = |one: &Skipped| one.obstacle == Obstacle::Indirect || !is_mounted(&one.path);
+    let is_missing = |one: &Skipped| {
+        !matches!(one.obstacle, Obstacle::NeedsIsolator(_)) || !is_mounted(&one.path)
+    };
     prepared.skipped.retain(is_missing);
     admit_skipped(launch, prepared.skipped).await?;
 

@@ -121,8 +121,18 @@ fn in_any_mesos_container(
         Source::Sandbox if has_image(container) && leads_into_mount(launch, request, container) => {
             Some(Obstacle::Indirect)
         }
+        Source::Host if is_covered(request, container) && request.is_lasting(launch) => {
+            Some(Obstacle::OtherVolume)
+        }
         _ => None,
     }
+}
+
+/// The volumes of drivers and plugins are mounted last, over those of the host.
+fn is_covered(request: &Request<'_>, container: &Value) -> bool {
+    let is_external = |one: &Request<'_>| matches!(one.source, Source::Driver | Source::Csi);
+    let mut external = Request::all_of(container).filter(is_external);
+    external.any(|one| is_within(request.path, one.path))
 }
 
 fn in_docker(launch: &Launch<'_>, request: &Request<'_>) -> Option<Obstacle> {

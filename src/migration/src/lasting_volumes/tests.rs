@@ -439,7 +439,7 @@ fn a_release_of_ours_that_hides_its_number_counts_as_an_earlier_one() {
 }
 
 #[test]
-fn the_mode_ro_concerns_only_a_task_that_can_write_through_a_link_now() {
+fn the_mode_ro_concerns_only_a_task_that_can_write_now() {
     let mut own = disk("a", "data");
     own["disk"]["volume"]["mode"] = json!("RO");
     let mut entrance = parent("data", "seen");
@@ -454,6 +454,18 @@ fn the_mode_ro_concerns_only_a_task_that_can_write_through_a_link_now() {
         let found = [posix(), linux(), current].map(|agent| count(&agent, &workload));
         assert_eq!(found, [1, 0, 0]);
     }
+    let mut to_itself = mapped("/srv", "/srv");
+    to_itself["mode"] = json!("RO");
+    let found = [mesos, image].map(|kind| command(&[], kind(&[to_itself.clone()])));
+    assert_eq!(found.map(|workload| count(&linux(), &workload)), [1, 0]);
     assert_eq!(count(&posix(), &command(&[own], docker(&[]))), 0);
     assert_eq!(count(&posix(), &command(&[disk("a", "x")], Value::Null)), 0);
+}
+
+#[test]
+fn a_drivers_volume_must_not_cover_one_of_the_host() {
+    let agent = agent(Origin::Earlier, "filesystem/linux,docker/volume");
+    let of = |path| command(&[], mesos(&[driver("a"), mapped("/srv", path)]));
+    assert_eq!(refused(&agent, &of("a/b")), ["a/b OtherVolume"]);
+    assert_eq!(refused(&agent, &of("ab")), NOTHING);
 }
