@@ -1,7 +1,7 @@
 //! Decides which users may enter and write a persistent volume's directory. Everything blocks.
 //!
 //! A task follows a link with its own rights, so the directories above a linked volume must be open
-//! to all users. The volume's own directory is therefore *closed* to others when it is first linked.
+//! to all users. The volume's own directory is therefore *closed* to others at its first link.
 //!
 //! | When | Change |
 //! |---|---|
@@ -10,7 +10,8 @@
 //! | A closed volume is mounted | It is opened, because an image can switch to any user |
 //! | A group is about to start | Its writers get the empty exclusive volumes |
 //!
-//! A failure changes nothing, and fails no launch. The task then gets an error when it writes.
+//! A failure is logged, and fails no launch. A user who is not let in gets an error from the
+//! volume. A volume that cannot be closed stays readable for others.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -123,7 +124,7 @@ pub fn open_to(work_dir: &Path, sandbox: &Path, volume: &Resource, writers: &[Wr
             } else if owner == of_executor {
                 directory.share_with(user.0)?;
             } else {
-                // An earlier pod's user must not keep access, as on a MOUNT disk that is used again.
+                // An earlier pod's user must not keep access, as on a reused MOUNT disk.
                 directory.chown(user.0, directory.metadata()?.gid())?;
             }
         }
@@ -140,7 +141,7 @@ fn has_task_of(executor: &Held, uid: u32) -> bool {
     sandboxes.any(|one| one.metadata().is_ok_and(|found| found.uid() == uid))
 }
 
-/// Whether the container in `sandbox` is a group's executor, and an earlier executor of its user has
+/// Whether the container in `sandbox` is a group's executor, and an earlier one of its user has
 /// passed the volume's `directory` on to a task. That task needs it again at its next launch.
 pub fn stays_with_task(runtime_dir: &Path, sandbox: &Path, directory: &Path) -> bool {
     let was_passed_on = || Held::trusted(directory)?.names_writer(sandbox.metadata()?.uid());

@@ -1,5 +1,5 @@
-//! Finds the volumes of a `ContainerInfo` that should keep data, but that a Mesos container does not
-//! get.
+//! Finds the volumes of a `ContainerInfo` that should keep data, but that a Mesos container does
+//! not get.
 //!
 //! A volume is *lasting* if it is a driver's or a CSI volume, a host's directory or regular file in
 //! mode RW, or a path in the sandbox that leads to one of those or to a persistent volume. A task

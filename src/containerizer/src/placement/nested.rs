@@ -246,7 +246,7 @@ fn link_one(
             let user = sandbox::hold(site.sandbox())?.metadata()?;
             Held::trusted(own)?.share_with(user.uid())?;
         } else if reached.is_empty() {
-            // Without the link, the task writes to its sandbox, which lasts as long as its parent's.
+            // Without the link, the task writes to its sandbox, which lasts as long.
             return Err(Obstacle::OtherUser.into());
         } else {
             // A sidecar that only reads often has the default mode, RW. Its refusal would end

@@ -105,7 +105,7 @@ fn examine_one(agent: &Config, parent: &Container, launched: &Launched) {
     volume_notes::tell(&container.id, config.directory.as_ref(), notes);
 }
 
-/// The agent's isolators can have changed, so the container's own mounts count where they are known.
+/// The agent's isolators can have changed, so the container's own mounts count if known.
 fn skipped(
     agent: &Config,
     asking: &Asking<'_>,

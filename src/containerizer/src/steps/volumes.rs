@@ -1,4 +1,4 @@
-//! Runs [`crate::placement`] before a container's isolators, and [`volume_admission`] on the result.
+//! Runs [`crate::placement`] before a container's isolators, and then [`volume_admission`].
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
@@ -190,8 +190,8 @@ fn prepare_executor(
         .iter()
         .filter(|one| !site.mounts && one.place.is_ok() && !of_tasks.contains(&one.resource));
 
-    // A custom executor's later tasks may write to the same volume, in the same namespace. A group's
-    // tasks are protected in their own containers.
+    // A custom executor's later tasks may write to the same volume, in the same namespace. A
+    // group's tasks are protected in their own containers.
     let mut links = Vec::new();
     if config.task_info.is_some() {
         links.extend(linked.map(|one| Link {

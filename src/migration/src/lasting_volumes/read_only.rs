@@ -1,7 +1,7 @@
 //! The volumes with the mode RO that a task can write to now, and cannot after its next launch.
 //!
-//! Apache Mesos and releases up to 0.10.0 ignore that mode without `filesystem/linux`, and for a host
-//! path that is mapped to itself.
+//! Apache Mesos and releases up to 0.10.0 ignore that mode without `filesystem/linux`, and for a
+//! host path that is mapped to itself.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Which data a Docker container has at which path, and which of it an anonymous volume hides. Pure.
+//! Which data a Docker container has at which path, and what an anonymous volume hides. Pure.
 //!
 //! Docker makes an anonymous volume at each path that the image declares with `VOLUME`, unless
 //! another mount has exactly that path. It mounts the paths with fewer names first, and follows the
