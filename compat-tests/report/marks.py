@@ -1,7 +1,4 @@
-"""A pytest plugin: writes what each collected case on ours needs from the part that runs it.
-
-    needs_setting   it is skipped, because this run lacks a variable such as COMPAT_LONG
-    needs_guest     it runs only in the guest of scripts/cgroups2
+"""A pytest plugin: writes what each collected case on ours needs from the command that runs it.
 
 What this machine lacks does not matter, so every machine gives the same answer.
 """
@@ -12,7 +9,9 @@ import re
 
 import pytest
 
-SETTING = re.compile(r"^long: set COMPAT_LONG|: scripts/test --long sets it$")
+from . import tiers
+
+VARIABLE = re.compile(r"(COMPAT_\w+).*: scripts/test --soak sets it$")
 GUEST = re.compile(r": scripts/cgroups2 runs it$")
 
 
@@ -20,13 +19,14 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--marks", required=True, type=pathlib.Path, help="gets a line for each case")
 
 
-def describe(item: pytest.Item) -> dict[str, str | bool]:
-    skipifs = item.iter_markers("skipif")
-    marks = [(mark.args[0], mark.kwargs.get("reason") or "") for mark in skipifs]
+def describe(item: pytest.Item) -> dict[str, object]:
+    reasons = [mark.kwargs.get("reason") or "" for mark in item.iter_markers("skipif")]
     return {
-        "name": f"{item.path.stem}::{item.name}",
-        "needs_setting": any(skips and SETTING.search(reason) for skips, reason in marks),
-        "needs_guest": any(GUEST.search(reason) for _, reason in marks),
+        "suite": item.path.stem,
+        "name": item.name,
+        "tier": tiers.tier_of(item),
+        "variables": [found[1] for reason in reasons if (found := VARIABLE.search(reason))],
+        "needs_guest": any(map(GUEST.search, reasons)),
     }
 
 

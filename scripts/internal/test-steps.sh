@@ -3,6 +3,7 @@
 [ -z "${CARGO_TARGET_DIR:-}" ] ||
   export MESOS_BIN_DIR=${MESOS_BIN_DIR:-$(realpath -m "$CARGO_TARGET_DIR/debug")}
 
+workers=${TEST_WORKERS:-6}
 failed=()
 times=()
 passed=0
@@ -85,21 +86,14 @@ build_programs() {
   cargo build --workspace --locked --lib --bins --examples
 }
 
-stop_after_failure() {
-  [ ${#failed[@]} -eq 0 ] || finish
-}
-
 # At the lowest priority, because it runs beside the suites.
 build_rust_tests() {
   nice -n 19 cargo build --workspace --lib --bins --examples --tests --locked
 }
 
-black_box() { # name of the report, first port, workers, arguments of compat-tests/run...
-  local name=$1 first=$2 workers=$3
-  shift 3
-  COMPAT_PORTS=$first-$((first + workers * 500 - 1)) \
-    compat-tests/run --workers="$workers" --report-dir="$logs/$name" ${CI:+--strict} "$@" 2>&1 |
-    tee -i "$logs/$name.suites.log"
+black_box() { # name of the report, workers, arguments of compat-tests/run...
+  compat-tests/run --workers="$2" --report-dir="$logs/$1" ${CI:+--strict} "${@:3}" 2>&1 |
+    tee -i "$logs/$1.suites.log"
 }
 
 not_shown() {
@@ -125,7 +119,6 @@ summary() {
   echo "=== what could not be shown on this machine"
   not_shown | grep . || echo "nothing in the steps that ran"
   echo
-  grep -sh '^UNSTEADY' "$logs/upstream/report.txt"
   # The causes again, for readers who see only the end: a run also fails for a skip, the ledger or a pytest process that breaks.
   causes='FAILED [^/]*::|ledger.toml: |ERROR suites/|INTERNALERROR|stopped early: |pytest exited '
   grep -saHE -m 20 "^($causes)" "$logs"/{*.suites,without_root}.log | cut -c1-340
@@ -133,9 +126,4 @@ summary() {
   for name in "${failed[@]:-}"; do [ -n "$name" ] && echo "FAILED: $name"; done
   echo "steps: $passed passed, ${#failed[@]} failed"
   [ ${#failed[@]} -eq 0 ]
-}
-
-finish() {
-  summary | tee "$logs/summary.txt"
-  exit
 }

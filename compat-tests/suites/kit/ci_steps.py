@@ -1,21 +1,18 @@
-"""The steps of `scripts/test --ci` and `--all`, with stand-ins for the programs that they call."""
+"""The steps of `scripts/test --ci`, with stand-ins for the programs that they call."""
 
 import re
 import shutil
 import subprocess
-import sys
 
 import pytest
 
 from harness.cluster import REPOSITORY
-from report import tiers
 
 pytestmark = pytest.mark.ours_only("tests the repository's scripts")
 SCRIPTS = [
     ".ci/run",
     "scripts/test",
-    "scripts/internal/test-all",
-    "scripts/internal/test-extra",
+    "scripts/internal/test-ci",
     "scripts/internal/test-steps.sh",
 ]
 STAND_INS = [
@@ -36,12 +33,7 @@ STAND_IN = """#!/bin/sh
 echo "${0##*/} $*" >>"$HOME/calls"
 case "${0##*/} $*" in $FAILING) exit 1 ;; esac
 """
-EMPTY_FILES = [
-    ".cache/oracle/.complete",
-    "compat-tests/suites/agent/example.py",
-    "compat-tests/suites/kit/example.py",
-]
-SAMPLE = " --suite=running_tasks,task_groups,mesos_run_service"
+EMPTY_FILES = [".cache/oracle/.complete"]
 
 
 @pytest.fixture
@@ -65,27 +57,36 @@ def run(tmp_path):
     return run
 
 
-def test_ci_differs_from_all_only_by_the_slow_suites_and_the_sample_on_apache_mesos(run):
-    ci, ci_calls = run(".ci/run")
-    everything, all_calls = run("scripts/test", "--all")
-    assert (ci.returncode, everything.returncode) == (0, 0), ci.stdout + everything.stdout
+def test_ci_runs_each_basic_and_extra_case_once_and_strictly(run):
+    done, calls = run(".ci/run")
+    assert done.returncode == 0, done.stdout
 
-    assert sum("--strict --tier=extra --without-slow --folder=" in call for call in ci_calls) == 2
-    assert sum(call.endswith(f"--strict --target=upstream{SAMPLE}") for call in ci_calls) == 1
-    widened = [call.replace(" --without-slow", "").replace(SAMPLE, "") for call in ci_calls]
-    assert sorted(widened) == all_calls
-    assert "cgroups2 " in ci_calls
+    whole = [call.partition(" --strict ")[2] for call in calls if "--report-dir" in call]
+    assert sorted(options for options in whole if "--suite" not in options) == [
+        "--tier=basic --no-download",
+        "--tier=extra --timed=never",
+        "--tier=extra --timed=only",
+    ]
+    assert "cgroups2 " in calls
+
+
+@pytest.mark.parametrize("form", ["--all", "--gate", "--long", "--rust", "--set-up", "--ci x"])
+def test_any_other_form_prints_the_five_commands_and_runs_nothing(run, form):
+    done, calls = run("scripts/test", *form.split())
+    assert (done.returncode, calls) == (2, [])
+    assert len(re.findall(r"^  scripts/test", done.stderr, re.M)) == 5
 
 
 @pytest.mark.parametrize(
     "failing, step",
     [
         ("run *--workers*--tier=basic*", "basic black-box tests"),
-        ("run *--folder=agent", "extra black-box tests"),
+        ("run *--timed=never", "extra black-box tests"),
+        ("run *--timed=only", "cases that test a timer"),
         ("run *--workers*--target=upstream*", "black-box suite on upstream"),
         ("cgroups2 ", "guest with systemd and cgroups v2"),
     ],
-    ids=["basic", "extra", "upstream", "guest"],
+    ids=["basic", "extra", "timed", "upstream", "guest"],
 )
 def test_a_failed_step_fails_ci_and_the_summary_has_the_time_of_each_step(run, failing, step):
     done, _ = run(".ci/run", failing=failing)
@@ -95,11 +96,3 @@ def test_a_failed_step_fails_ci_and_the_summary_has_the_time_of_each_step(run, f
 
     ended = re.findall(r"^=== (.*): (?:passed|FAILED) \(\d+ s\)$", progress, re.M)
     assert re.findall(r"^ +\d+ s  (.*)", summaries, re.M) == ended
-
-
-def test_ci_leaves_out_exactly_the_slow_suites():
-    slow = tiers.slow_suites()[0]
-    options = ["--list", "--tier=extra", "--without-slow", f"--suite={slow},wire_types"]
-    command = [sys.executable, REPOSITORY / "compat-tests/run", *options]
-    cases = subprocess.check_output(command, text=True).splitlines()
-    assert {case.partition("::")[0] for case in cases} == {"wire_types"}

@@ -14,7 +14,7 @@ from report import skips
 from report.outcomes import Case
 
 pytestmark = pytest.mark.ours_only("tests the repository's scripts")
-COMMANDS = ["scripts/run", "scripts/test", "scripts/test --ci", "scripts/test --all"]
+COMMANDS = ["scripts/run", "scripts/test", "scripts/test --ci"]
 
 
 class Machine:
@@ -78,7 +78,7 @@ def test_the_top_of_scripts_has_at_most_ten_programs_and_each_has_a_help():
     programs = [path for path in (REPOSITORY / "scripts").iterdir() if path.is_file()]
     assert len(programs) <= 10
 
-    options = ("--changed", "--ci", "--all", "--gate", "--long")
+    options = ("--changed", "--ci", "--release", "--soak")
     modes = [[REPOSITORY / "scripts/test", mode] for mode in options]
     for command in [[program] for program in programs] + modes:
         done = subprocess.run([*command, "--help"], capture_output=True, text=True, timeout=60)

@@ -1,0 +1,1 @@
+"""`scripts/test --release` and `--soak`, which run the jobs of jobs.toml."""
