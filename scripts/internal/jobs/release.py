@@ -39,7 +39,7 @@ def prepare(stage: Job) -> bool:
     log = directory / "set-up.log"
     print(f"preparing {stage.name}: {log.relative_to(ROOT)}", flush=True)
 
-    commands = [*running.build(), *running.set_up(stage)]
+    commands = running.preparation(stage)
     if running.execute(running.script(stage, SEED, directory, commands), log) == 0:
         return True
     print(*log.read_text(errors="replace").splitlines()[-20:], sep="\n")

@@ -33,13 +33,14 @@ def selection(job: Job) -> str:
     return f"--tier={job.tier} --suite={','.join(job.suites)}"
 
 
-def set_up(job: Job) -> list[str]:
-    """The commands that build and download what the job needs, apart from our programs."""
-    if not job.suites:
-        return job.set_up
+def downloads(job: Job) -> list[str]:
+    """Some suites have a network of their own, and the guest has none."""
+    return [LAST_RELEASE, f"compat-tests/run --set-up {selection(job)}"] if job.suites else []
 
-    # Some suites have a network of their own, and the guest has none.
-    return [*job.set_up, LAST_RELEASE, f"compat-tests/run --set-up {selection(job)}"]
+
+def preparation(job: Job) -> list[str]:
+    """The job's own commands come first, because they may refuse the machine."""
+    return [*job.set_up, *build(), *downloads(job)]
 
 
 def check(job: Job) -> list[str]:

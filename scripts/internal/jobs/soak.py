@@ -88,7 +88,7 @@ def schedule(jobs: list[Job], outcomes: dict[str, list[str]]) -> Iterator[Job]:
 
 def save_replay(turn: Job, seed: int, directory: pathlib.Path) -> None:
     comment = f"# This failed with {running.commit()}."
-    commands = [comment, *running.build(), *running.set_up(turn), *running.check(turn)]
+    commands = [comment, *running.preparation(turn), *running.check(turn)]
     (directory / "again").mkdir()
     (directory / "replay").write_text(running.script(turn, seed, directory / "again", commands))
     (directory / "replay").chmod(0o755)
@@ -109,7 +109,7 @@ def play(turn: Job, seconds: float) -> tuple[str, pathlib.Path]:
     directory = pathlib.Path(tempfile.mkdtemp(prefix=prefix, dir=DIRECTORY))
     print(f"\n=== {turn.name}: {', '.join(turn.suites) or turn.about} (seed {seed})", flush=True)
 
-    log, commands = directory / "log", [*running.set_up(turn), *running.check(turn)]
+    log, commands = directory / "log", [*turn.set_up, *running.downloads(turn), *running.check(turn)]
     status = running.execute(running.script(turn, seed, directory, commands), log, seconds)
     end = "the time is up" if status is None else running.last_line(log)
     print(*running.failures(log), end, sep="\n", flush=True)

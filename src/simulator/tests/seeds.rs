@@ -1,4 +1,4 @@
-//! Fixed seeds. `scripts/test --long 'simulator*'` runs many more, optimized.
+//! Fixed seeds. `scripts/test --release seeds` runs many more, optimized.
 
 use simulator::{Scenario, Tracing, generate, report, run};
 
