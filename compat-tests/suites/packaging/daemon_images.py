@@ -41,6 +41,12 @@ def our_release():
     return (REPOSITORY / "RELEASE").read_text().strip()
 
 
+@pytest.fixture(scope="module", autouse=True)
+def docker_compose():
+    """Installs it before the cases enter networks of their own, which reach no package index."""
+    compose.program()
+
+
 @pytest.fixture(scope="module")
 def archive():
     """That of a release in COMPAT_RELEASE_DIR, or else a new one."""
