@@ -214,26 +214,27 @@ CLIENTS = {
     "toil": (toil, ["toil"]),
     "OpenSSL 1.0": (openssl, ["tls", "executor_tokens", "portable_openssl"]),
 }
-if os.environ.get("COMPAT_LONG"):
-    CLIENTS |= {
-        "Apache Mesos 1.4 to 1.10": (older_releases, ["older_releases", "migration_gate"]),
-        "Ansible": (ansible, ["fleet_playbook", "fleet_playbook_stops", "rehearsal"]),
-        "the toolchain for portable packages": (
-            portable_tools, ["portable_packages", "portable_openssl", "aarch64_guest"]),
-        "Debian for arm64": (arm_guest, ["aarch64_guest"]),
-        "DPark": (dpark, ["dpark"]),
-        "task-processing": (task_processing, ["task_processing"]),
-        "Airflow": (airflow, ["airflow"]),
-        "Airflow 1": (airflow_1, ["airflow_1"]),
-        "Kubernetes": (kubernetes, ["kubernetes"]),
-        "Go for plug-ins": (go_for_plugins, ["plugin_go"]),
-        "Mesos-DNS": (mesos_dns, ["mesos_dns"]),
-    }
+#: The same for long cases.
+LONG_CLIENTS = {
+    "Apache Mesos 1.4 to 1.10": (older_releases, ["older_releases", "migration_gate"]),
+    "Ansible": (ansible, ["fleet_playbook", "fleet_playbook_stops", "rehearsal"]),
+    "the toolchain for portable packages": (
+        portable_tools, ["portable_packages", "portable_openssl", "aarch64_guest"]),
+    "Debian for arm64": (arm_guest, ["aarch64_guest"]),
+    "DPark": (dpark, ["dpark"]),
+    "task-processing": (task_processing, ["task_processing"]),
+    "Airflow": (airflow, ["airflow"]),
+    "Airflow 1": (airflow_1, ["airflow_1"]),
+    "Kubernetes": (kubernetes, ["kubernetes"]),
+    "Go for plug-ins": (go_for_plugins, ["plugin_go"]),
+    "Mesos-DNS": (mesos_dns, ["mesos_dns"]),
+}
 
 
 def install(suites):
     """What these suites need (all of them when none is named)."""
-    for name, (installer, needed_by) in CLIENTS.items():
+    wanted = CLIENTS | (LONG_CLIENTS if os.environ.get("COMPAT_LONG") else {})
+    for name, (installer, needed_by) in wanted.items():
         if suites and not set(suites) & set(needed_by):
             continue
         try:

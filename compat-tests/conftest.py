@@ -11,7 +11,7 @@ import pytest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 from harness import cluster as clusters, deaths, golden as golden_facts, guest, http, identity, module_agent, shared_root  # noqa: E402
-from harness import pki, secured, secured_cases  # noqa: E402
+from harness import long, pki, secured, secured_cases  # noqa: E402
 from harness.own_cluster import OwnCluster  # noqa: E402
 from harness.sim_agent import SimAgent  # noqa: E402
 from harness.v1_scheduler import V1Scheduler  # noqa: E402
@@ -62,6 +62,11 @@ def enter_secured_mode(config):
 
 
 def pytest_collection_modifyitems(config, items):
+    for item in items:
+        for mark, runs, reason in (("soak", long.IS_SOAK, long.NOT_SOAK), ("long", long.IS_LONG, long.NOT_LONG)):
+            if item.get_closest_marker(mark) and not runs:
+                item.add_marker(pytest.mark.skipif(True, reason=reason), append=False)
+
     if secured.ENABLED:
         others = {item for item in items if not secured_cases.uses_shared_cluster(item)}
         config.hook.pytest_deselected(items=list(others))

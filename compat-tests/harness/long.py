@@ -5,7 +5,13 @@ import pathlib
 
 import pytest
 
-long = pytest.mark.skipif(not os.environ.get("COMPAT_LONG"), reason="long: set COMPAT_LONG=1, as scripts/test --long does")
+#: Whether long cases run. Some short cases then repeat more often.
+IS_LONG = bool(os.environ.get("COMPAT_LONG"))
+NOT_LONG = "long: set COMPAT_LONG=1, or use --tier=long"
+IS_SOAK = bool(os.environ.get("COMPAT_SOAK"))
+NOT_SOAK = "soak: set COMPAT_SOAK=1, or use --tier=soak"
+
+long = pytest.mark.long
 current_system = pytest.mark.skipif(not os.environ.get("COMPAT_CURRENT_SYSTEM"), reason="COMPAT_CURRENT_SYSTEM: scripts/test --long sets it")
 
 

@@ -9,13 +9,11 @@ TASK_STDERR = "\n\n--- failed tasks ---\n"  # begins the last section of a failu
 
 @dataclasses.dataclass
 class Case:
-    """`outcome`: passed, failed, skipped or "not run". `unsteady`: it failed among the others and passed alone. `died`: a program of ours
-    crashed or panicked."""
+    """`outcome`: passed, failed, skipped, deselected or "not run". `died`: a program of ours crashed or panicked."""
     node: str
     outcome: str
     seconds: float
     reason: str
-    unsteady: bool = False
     died: bool = False
 
     @functools.cached_property

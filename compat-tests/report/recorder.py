@@ -16,9 +16,19 @@ def pytest_configure(config):
 
 def pytest_collection_finish(session):
     if session.config.getoption("collectonly"):
-        with open(session.config.getoption("--outcomes"), "a") as out:
-            for item in session.items:
-                out.write(json.dumps(dict(node=item.nodeid, outcome="not run", seconds=0.0, reason="")) + "\n")
+        note(session.items, "not run")
+
+
+def pytest_deselected(items):
+    """The ledger may name them."""
+    note(items, "deselected")
+
+
+def note(items, outcome):
+    if items:
+        with open(items[0].config.getoption("--outcomes"), "a") as out:
+            for item in items:
+                out.write(json.dumps(dict(node=item.nodeid, outcome=outcome, seconds=0.0, reason="")) + "\n")
 
 
 class Recorder:

@@ -16,7 +16,7 @@ from typing import IO
 
 import pytest
 
-from . import catalog
+from . import catalog, tiers
 from .outcomes import Case
 
 #: How long suites took, for their order (`compat-tests/run --record-seconds`).
@@ -118,6 +118,9 @@ def pytest_runtestloop(session: pytest.Session) -> bool | None:
     if session.config.option.collectonly:
         return None
     groups = arguments_by_suite(session.config.args)
+    if session.config.getoption("--timed") == "only":
+        timed = {path.stem for path in catalog.paths() if tiers.names_mark(path, "timed")}
+        groups = {suite: arguments for suite, arguments in groups.items() if suite in timed}
     collected = 0
     for suite in shares(session.config.getoption("--shared"), list(groups)):
         started, before = time.monotonic(), session.testsfailed

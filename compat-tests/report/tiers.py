@@ -1,81 +1,89 @@
-"""Divides the cases between scripts/test ("basic") and the rest of `scripts/test --all` ("extra").
+"""Divides the cases into tiers by their marks, which pytest.ini explains. Also a pytest plugin.
 
-The division depends only on basic.txt, so it is the same for every user and machine.
-slow.txt names the extra suites that `scripts/test --ci` leaves out.
+Each case is in exactly one tier, and it is the same for every user and machine.
+
+The runner must choose the suites before it imports any, because a newcomer's machine lacks what
+the other suites need. So it looks for some marks in the source, and the plugin checks that it
+finds them there.
 """
 
-import dataclasses
+from __future__ import annotations
+
+import argparse
+import ast
+import functools
 import pathlib
-from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
-PATH = pathlib.Path(__file__).resolve().parents[1] / "basic.txt"
-SLOW = PATH.with_name("slow.txt")
-#: The tier of the tests that basic.txt lists after each keyword.
-TIER_AFTER = {"except": "extra", "only": "basic"}
+from . import catalog
 
+if TYPE_CHECKING:
+    import pytest
 
-@dataclasses.dataclass
-class Entry:
-    """The listed tests of a suite are in one tier, and its other tests in the other."""
-
-    listed: list[str] = dataclasses.field(default_factory=list)
-    tier_of_listed: str = "extra"
+TIERS = ["basic", "extra", "slow", "long", "soak"]
+#: A case with several of these marks is in the last of their tiers.
+PRECEDENCE = TIERS[::-1]
 
 
-def read() -> dict[str, Entry]:
-    """The suites that have basic cases."""
-    suites: dict[str, Entry] = {}
-    for line in PATH.read_text().splitlines():
-        match line.partition("#")[0].split():
-            case [keyword, test]:
-                entry = suites[next(reversed(suites))]
-                entry.listed.append(test)
-                entry.tier_of_listed = TIER_AFTER[keyword]
-            case [suite]:
-                suites[suite] = Entry()
-    return suites
+def parse(text: str) -> list[str]:
+    names = text.split(",")
+    if not set(names) <= set(TIERS):
+        raise argparse.ArgumentTypeError(f"the tiers are {', '.join(TIERS)}")
+    return names
 
 
-def slow_suites() -> list[str]:
-    lines = SLOW.read_text().splitlines()
-    return [suite for line in lines for suite in line.partition("#")[0].split()]
+def variables(tiers: list[str]) -> dict[str, str]:
+    """The environment without which the cases of these tiers would be skipped."""
+    if "soak" in tiers:
+        return {"COMPAT_LONG": "1", "COMPAT_SOAK": "1"}
+    return {"COMPAT_LONG": "1"} if "long" in tiers else {}
 
 
-def split_suites() -> list[str]:
-    """The suites that have cases in both tiers."""
-    return [suite for suite, entry in read().items() if entry.listed]
+@functools.cache
+def names_mark(suite: pathlib.Path, mark: str) -> bool:
+    """Whether the suite, or a suite whose cases it runs again, has the mark in its source."""
+    borrowed = catalog.RERUNS.get(suite.stem, set()) if mark == "timed" else set()
+    sources = [suite, *(path for name in borrowed for path in catalog.SUITES.glob(f"*/{name}.py"))]
+    return any(f"mark.{mark}" in path.read_text() for path in sources)
 
 
-def select(tier: str, files: dict[str, str]) -> dict[str, list[str]]:
-    """Returns pytest's arguments for each of these suites that has cases in the tier."""
-    basic = read()
-    selected = {}
-    for suite, file in files.items():
-        entry = basic.get(suite, Entry(tier_of_listed="basic"))
-        listed = [f"{file}::{test}" for test in entry.listed]
-        if tier == entry.tier_of_listed:
-            selected[suite] = listed
-        else:
-            selected[suite] = [file, *(f"--deselect={test}" for test in listed)]
-    return {suite: arguments for suite, arguments in selected.items() if arguments}
+def is_slow(suite: pathlib.Path) -> bool:
+    """Whether the whole suite is."""
+    if not names_mark(suite, "slow"):
+        return False
+    statements = map(ast.unparse, ast.parse(suite.read_text()).body)
+    return any(text.startswith("pytestmark") and "mark.slow" in text for text in statements)
 
 
-def problems(tests: list[str]) -> Iterator[str]:
-    """What is wrong with basic.txt, given every test as SUITE::NAME."""
-    for suite, entry in read().items():
-        if not any(test.startswith(f"{suite}::") for test in tests):
-            yield f"there is no suite {suite}"
-
-        for name in (f"{suite}::{test}" for test in entry.listed):
-            # pytest deselects by prefix, so a test with a longer name would be in neither tier.
-            if [test for test in tests if test.startswith(name)] != [name]:
-                yield f"{name} must be a test, and no prefix of another"
+def may_have(suite: pathlib.Path, tier: str) -> bool:
+    if tier in ("basic", "slow"):
+        return names_mark(suite, tier)
+    return tier != "extra" or not is_slow(suite)
 
 
-def problems_of_slow(suites: list[str]) -> Iterator[str]:
-    """What is wrong with slow.txt, given the names of all suites."""
-    for suite in slow_suites():
-        if suite not in suites:
-            yield f"there is no suite {suite}"
-        if suite in read():
-            yield f"{suite} is also in basic.txt, so CI runs it"
+def tier_of(item: pytest.Item) -> str:
+    return next((tier for tier in PRECEDENCE if item.get_closest_marker(tier)), "extra")
+
+
+def is_timed(item: pytest.Item) -> bool:
+    return item.get_closest_marker("timed") is not None
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--tier", type=parse, default=TIERS)
+    parser.addoption("--timed", choices=["only", "never"])
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    for item in items:
+        for mark in ("basic", "slow", "timed"):
+            if item.get_closest_marker(mark) and not names_mark(item.path, mark):
+                raise ValueError(f"{item.nodeid}: write pytest.mark.{mark} in the suite's own file")
+
+    def is_selected(item: pytest.Item) -> bool:
+        timed = config.getoption("--timed")
+        is_its_turn = timed is None or is_timed(item) == (timed == "only")
+        return is_its_turn and tier_of(item) in config.getoption("--tier")
+
+    config.hook.pytest_deselected(items=[item for item in items if not is_selected(item)])
+    items[:] = filter(is_selected, items)

@@ -65,7 +65,7 @@ def interface(areas):
 
 
 def failures(cases):
-    lines = [f"UNSTEADY {c.id} passed only when retried: {headline(c.reason)}" for c in cases if c.unsteady]
+    lines = []
     for case in cases:
         if case.outcome == "failed":
             lines.append(f"FAILED {case.id}" + " (a program under test died)" * case.died + f": {headline(case.reason)}")
@@ -102,7 +102,7 @@ def shortened(reason):
 
 
 def as_json(about, cases, areas):
-    suites = {suite: dict(count(mine), cases=[dict(name=c.name, outcome=c.outcome, seconds=c.seconds, reason=c.reason, unsteady=c.unsteady)
+    suites = {suite: dict(count(mine), cases=[dict(name=c.name, outcome=c.outcome, seconds=c.seconds, reason=c.reason)
                                              for c in mine]) for suite, mine in by_suite(cases).items()}
     return json.dumps(dict(about, **count(cases), suites=suites, coverage=areas), indent=1) + "\n"
 
@@ -120,9 +120,6 @@ def junit(about, cases):
             found = xml.SubElement(element, "testcase", classname=suite, name=printable(case.name), time=f"{case.seconds:.3f}")
             if case.outcome == "failed":
                 xml.SubElement(found, "failure", message=printable(headline(case.reason))).text = printable(case.reason)
-            elif case.unsteady:  # Maven Surefire's element for a test that passed when retried
-                flaky = xml.SubElement(found, "flakyFailure", message=printable(headline(case.reason)), type="retried")
-                xml.SubElement(flaky, "stackTrace").text = printable(case.reason)
             elif case.outcome == "skipped":
                 xml.SubElement(found, "skipped", message=printable(case.reason))
     xml.indent(root)

@@ -3,11 +3,14 @@ import contextlib
 import os
 import stat
 
+import pytest
+
 from harness import cluster as clusters
 from harness import http
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler, capabilities
 
+pytestmark = pytest.mark.basic
 AGENT_FLAGS = dict(
     attributes="commit:12e3456;pci:0x10de;tiny:1e-400;large:1E5;half:.5;letter:1f;too:-1e999",
     resources="cpus:2;mem:1024;disk:1000;ports:[31000-32000];gpus:2",

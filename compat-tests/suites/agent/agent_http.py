@@ -9,7 +9,7 @@ from harness import guest, http, messages, shapes
 from harness.golden import steady
 from harness.waiting import eventually, takes
 
-pytestmark = pytest.mark.guest(read_only=True)
+pytestmark = [pytest.mark.basic, pytest.mark.guest(read_only=True)]
 without_tasks = pytest.mark.not_guest("compares an agent that has default flags and no tasks")
 HEADERS_SHOWN = ("Content-Type", "Allow", "Location", "Transfer-Encoding", "WWW-Authenticate", "Content-Encoding", "Content-Disposition")
 MINE = {"hostname", "ip", "port", "work_dir", "runtime_dir", "launcher_dir", "master", "fetcher_cache_dir", "resources", "attributes",

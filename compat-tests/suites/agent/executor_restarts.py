@@ -21,6 +21,8 @@ from harness.sim_agent import ENDED
 from harness.tasks import command_task
 from harness.waiting import eventually
 
+pytestmark = pytest.mark.basic
+
 
 class Pods:
     """An agent, and a framework whose task groups share one executor."""

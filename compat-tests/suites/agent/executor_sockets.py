@@ -10,7 +10,10 @@ from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI
 
-pytestmark = [pytest.mark.needs("mesos-executor", "mesos-default-executor", "mesos-containerizer")]
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.needs("mesos-executor", "mesos-default-executor", "mesos-containerizer"),
+]
 pytestmark += [] if clusters.HAS_THEIR_DAEMONS else [
     pytest.mark.ours_only("an in-process agent of the oracle has no such socket: COMPAT_UPSTREAM_PREFIX")]
 

@@ -10,7 +10,10 @@ from harness.updates import run, start
 
 AGENT_FLAGS = {"fetcher_cache_size": "1MB"}
 SIZE = 2 * 1024 * 1024
-pytestmark = pytest.mark.needs("mesos-executor", "mesos-containerizer", "mesos-fetcher")
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.needs("mesos-executor", "mesos-containerizer", "mesos-fetcher"),
+]
 
 
 @pytest.fixture(scope="module", autouse=True)

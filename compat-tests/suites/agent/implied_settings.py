@@ -17,7 +17,7 @@ from harness import cluster as clusters
 from harness.cgroups import V2, matching, why_not
 from harness.cluster import mounts_below
 from harness.linux_agent import NUMBERS, LinuxAgent, linux_agent, remove_cgroup, secret
-from harness.long import long
+from harness.long import IS_LONG, NOT_LONG
 
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
 
@@ -121,8 +121,8 @@ def cases(table):
 def brief(target, case, is_first):
     if target == "upstream" and case.startswith("network/ports"):
         pytest.skip("this build of Apache Mesos has no network/ports")
-    if target == "upstream" and not is_first and not os.environ.get("COMPAT_LONG"):
-        pytest.skip(long.kwargs["reason"])
+    if target == "upstream" and not is_first and not IS_LONG:
+        pytest.skip(NOT_LONG)
 
 
 @pytest.fixture(scope="module")

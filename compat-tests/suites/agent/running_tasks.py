@@ -22,7 +22,7 @@ from harness.v1_scheduler import capabilities
 from harness.v1_tasks import NO_FILTER
 from harness.waiting import eventually, takes
 
-pytestmark = pytest.mark.guest
+pytestmark = [pytest.mark.basic, pytest.mark.guest]
 
 
 OUTCOMES = {

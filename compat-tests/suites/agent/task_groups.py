@@ -9,6 +9,7 @@ from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, dev
 from harness.waiting import eventually, takes
 
+pytestmark = pytest.mark.basic
 
 AGENT_FLAGS = {"isolation": "posix/cpu,posix/mem,volume/sandbox_path"}
 

@@ -5,7 +5,7 @@ import pytest
 from harness import cluster as clusters
 from harness.sim_master import OBSERVER, SimMaster
 
-pytestmark = pytest.mark.ours_only("the 1.11.0 agent aborts")
+pytestmark = [pytest.mark.basic, pytest.mark.ours_only("the 1.11.0 agent aborts")]
 
 # The container stays after the executor has exited, until the test creates the gate.
 LINGERING_EXECUTOR = """#!/bin/sh

@@ -201,7 +201,7 @@ def launch_standalone(node):
 
 
 @v2_only
-@pytest.mark.parametrize("first", [BIN_DIR] + [RELEASED] * RELEASED.exists(), ids=["this build"] + ["released"] * RELEASED.exists())
+@pytest.mark.parametrize("first", [BIN_DIR] + [pytest.param(RELEASED, marks=long)] * RELEASED.exists(), ids=["this build"] + ["released"] * RELEASED.exists())
 def test_containers_of_an_earlier_agent_get_the_same_weights_and_limits_as_new_ones(first):
     with linux_agent(**FLAGS) as node:
         if first != BIN_DIR:

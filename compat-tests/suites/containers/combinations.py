@@ -4,7 +4,6 @@ The short form has a fixed seed and contains each value. With COMPAT_LONG every 
 
 import collections
 import itertools
-import os
 import random
 import shutil
 from concurrent.futures import ThreadPoolExecutor
@@ -16,16 +15,24 @@ from harness import dockerd, secured
 from harness.cgroups import V2, why_not
 from harness.chance import randomness
 from harness.cluster import ORACLE, oracle_environment
+from harness.long import IS_LONG, long
 from suites.containers.support.combinations import cases, expected, runner
 from suites.containers.support.combinations.workload import LINES, PADDING
 
 REASON = why_not() or dockerd.why_not() or (None if shutil.which("logrotate") else "needs logrotate")
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
-LONG = bool(os.environ.get("COMPAT_LONG"))
-COVERING = cases.covering_set(randomness("combinations") if LONG else random.Random(1))
-if secured.ENABLED:  # the custom executor is a shell script without TLS
-    COVERING = [case for case in COVERING if case.executor != "custom"]
-each_case = pytest.mark.parametrize("case", COVERING if LONG else cases.each_value_once(COVERING), ids=lambda case: case.name)
+
+
+def covering_set(chance):
+    # The custom executor is a shell script without TLS.
+    return [case for case in cases.covering_set(chance) if not (secured.ENABLED and case.executor == "custom")]
+
+
+COVERING = covering_set(random.Random(1))
+SHORT = cases.each_value_once(COVERING)
+DRAWN = covering_set(randomness("combinations")) if IS_LONG else []
+CASES = [*SHORT, *(pytest.param(case, marks=long) for case in DRAWN if case not in SHORT)]
+each_case = pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 
 
 @pytest.fixture(scope="module")
@@ -54,7 +61,7 @@ def outcomes(request, target, docker_images, tmp_path_factory):
         for case in selected:
             if kind == "ours" or not expected.fails_upstream(case):
                 agents[kind, str(runner.agent_flags(kind, case))].append(case)
-    with ThreadPoolExecutor(3 if LONG else 6) as pool:
+    with ThreadPoolExecutor(3 if IS_LONG else 6) as pool:
         runs = [(kind, pool.submit(runner.run, kind, group, tmp_path_factory.mktemp("store"))) for (kind, _), group in agents.items()]
     return {(kind, case): outcome for kind, run in runs for case, outcome in run.result().items()}
 
@@ -70,7 +77,7 @@ def outcome(outcomes, target, case):
 
 
 def test_the_covering_set_contains_every_possible_pair():
-    assert {pair for case in COVERING for pair in itertools.combinations(case, 2)} == cases.possible_pairs()
+    assert {pair for case in DRAWN or COVERING for pair in itertools.combinations(case, 2)} == cases.possible_pairs()
 
 
 @each_case

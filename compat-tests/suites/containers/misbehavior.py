@@ -8,7 +8,7 @@ import concurrent.futures
 import pytest
 
 from harness import cgroups, namespaces
-from harness.long import long
+from harness.long import IS_LONG, long
 from suites.containers.support.misbehavior.faults import Fault
 from suites.containers.support.misbehavior.row import Senseless
 from suites.containers.support.misbehavior.rows import ROWS
@@ -40,7 +40,7 @@ CELLS = [
     if not isinstance(ROWS[row].outcomes[fault], Senseless)
 ]
 #: Cells mostly wait.
-CONCURRENT_CELLS = 3 if long.args[0] else 8
+CONCURRENT_CELLS = 8 if IS_LONG else 3
 
 
 @pytest.fixture(scope="module")

@@ -16,6 +16,7 @@ import pytest
 
 from harness import dockerd, messages, plain_image, podman
 from harness.docker_tasks import running_daemon
+from harness.long import long
 from suites.containers.support.harm import cases, expected, images, runner
 
 REASON = plain_image.why_not() or dockerd.why_not()
@@ -59,7 +60,12 @@ def outcomes(request, target, daemon):
     return runner.play(selected, target)
 
 
-@pytest.mark.parametrize("case", chosen_cases(), ids=lambda case: case.name)
+def with_tier(case):
+    is_long = os.environ.get("COMPAT_LONG") and case not in SAMPLE
+    return pytest.param(case, marks=[long] if is_long else [])
+
+
+@pytest.mark.parametrize("case", list(map(with_tier, chosen_cases())), ids=lambda case: case.name)
 def test_a_case_does_only_the_harm_that_is_known(outcomes, target, case):
     outcome = outcomes[case]
     print(case, *outcome.notes, sep="\n")

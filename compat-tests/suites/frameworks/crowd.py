@@ -19,9 +19,13 @@ BETWEEN = 15  # seconds from one dead leader to the next
 PATH = "/mesos"
 
 pytestmark = [
+    pytest.mark.slow,
     pytest.mark.ours_only("the oracle's local mode never contends in ZooKeeper"),
     pytest.mark.needs("mesos-master", "mesos-agent", "mesos-executor", "mesos-containerizer", "mesos-fetcher", "mesos-execute"),
-    mesos_framework.installed, mesos_go.installed, mesoshttp.installed, pymesos.installed,
+    mesos_framework.installed,
+    mesos_go.installed,
+    mesoshttp.installed,
+    pymesos.installed,
     pytest.mark.skipif(not (CACHE / "driver-1.8.1/.complete").exists(), reason="the native drivers are not installed"),
 ]
 

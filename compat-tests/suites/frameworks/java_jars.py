@@ -8,7 +8,7 @@ from harness.waiting import eventually
 from suites.frameworks import java_driver
 from suites.frameworks.java_driver import NO_FILTER, RUNNING, framework
 
-pytestmark = java.usable
+pytestmark = [pytest.mark.slow, java.usable]
 ANY_MASTER = True
 RELEASES = ["0.21.0", "0.22.0", "0.23.0", "0.25.0", "0.28.2", "1.0.0", "1.1.0", "1.5.0", "1.9.0", "1.10.0", "1.11.0"]
 FIRST_WITH_V1 = "1.1.0"

@@ -11,7 +11,7 @@ from harness.election import kazoo, zookeeper  # noqa: F401  (fixtures)
 from harness.mesos_framework import MesosFramework, installed, task
 from harness.waiting import eventually
 
-pytestmark = installed
+pytestmark = [pytest.mark.slow, installed]
 
 
 @pytest.fixture

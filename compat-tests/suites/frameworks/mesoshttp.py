@@ -8,7 +8,7 @@ from harness.mesoshttp import MesosHttp, installed
 from harness.tasks import custom_task
 from harness.waiting import eventually
 
-pytestmark = installed
+pytestmark = [pytest.mark.slow, installed]
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from harness.cluster import BIN_DIR, CACHE, ORACLE, REPOSITORY, oracle_environme
 from harness.frameworks import output_of
 from harness.long import long
 
-pytestmark = bindings.installed
+pytestmark = [pytest.mark.slow, *bindings.installed]
 ours = pytest.mark.ours_only("the package is ours")
 PURE = {"PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION": "python"}
 PATCHES = {"gevent": "from gevent import monkey; monkey.patch_all()", "eventlet": "import eventlet; eventlet.monkey_patch()"}

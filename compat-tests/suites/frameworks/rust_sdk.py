@@ -19,7 +19,10 @@ from harness.long import long
 from harness.tls import certificates, start  # noqa: F401
 from harness.waiting import eventually
 
-pytestmark = pytest.mark.needs(*(f"examples/{api}_{part}" for api in ("v0", "v1") for part in ("scheduler", "executor")))
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.needs(*(f"examples/{api}_{part}" for api in ("v0", "v1") for part in ("scheduler", "executor"))),
+]
 ANY_MASTER = True
 PAGE = (REPOSITORY / "docs/frameworks/rust.md").read_text()
 

@@ -9,14 +9,14 @@ import pytest
 from harness import http, java
 from harness.cluster import BIN_DIR, REPOSITORY, scratch
 from harness.failover import World
+from harness.long import long
 from harness.ports import free_port
 from harness.waiting import eventually
 from suites.frameworks.support import spark
 from suites.frameworks.support.spark import SUM
 
-pytestmark = java.installed
+pytestmark = [pytest.mark.slow, java.installed]
 #: The others take minutes.
-long = pytest.mark.skipif(not os.environ.get("COMPAT_LONG"), reason="long: set COMPAT_LONG=1, as scripts/test --long does")
 
 
 @pytest.fixture

@@ -10,7 +10,10 @@ from harness.cluster import CACHE, REPOSITORY, plain_environment, scratch
 from harness.zookeeper import Proxy
 
 PYTHON = CACHE / "toil-venv/bin/python"
-pytestmark = pytest.mark.skipif(not PYTHON.exists(), reason="Toil is not installed: compat-tests/clients.py says why")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not PYTHON.exists(), reason="Toil is not installed: compat-tests/clients.py says why"),
+]
 #: Toil's executor wants the agent at the root of a genuine cluster's one listener.
 DELEGATE = "slave(1)"
 CLUSTERS = ["genuine", "ours"]

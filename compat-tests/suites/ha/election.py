@@ -13,7 +13,7 @@ from harness.waiting import eventually, never
 from harness.election import elect, enter, kazoo, master_info, path, put, zookeeper  # noqa: F401
 from harness.zookeeper import closing, nodes, wait_nodes
 
-pytestmark = pytest.mark.needs("mesos-master")
+pytestmark = [pytest.mark.basic, pytest.mark.needs("mesos-master")]
 # A session that outlasts a stall of the machine. Cases that wait for one to expire ask for a short one.
 CANDIDATE_FLAGS = {"zk_session_timeout": "10secs"}
 

@@ -12,6 +12,7 @@ from harness.tasks import command_task, custom_task
 from harness.waiting import eventually
 from harness.zookeeper import AGENTS, MASTERS, Proxy
 
+pytestmark = pytest.mark.slow
 PATH = "/mesos"  # mesoshttp reads no other
 
 

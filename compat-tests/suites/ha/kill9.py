@@ -13,6 +13,7 @@ from harness.tasks import command_task, custom_task
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.waiting import eventually, never
 
+pytestmark = pytest.mark.basic
 AWARE = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT")
 
 

@@ -13,7 +13,10 @@ from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.waiting import eventually
 from harness.zookeeper import delete_nodes, missing
 
-pytestmark = pytest.mark.needs("mesos-executor", "mesos-containerizer", "mesos-fetcher")
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.needs("mesos-executor", "mesos-containerizer", "mesos-fetcher"),
+]
 
 #: How often the leader dies; scripts/test --long has it die 50 times.
 ROUNDS = int(os.environ.get("COMPAT_FAILOVERS", "5"))

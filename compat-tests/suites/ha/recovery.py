@@ -18,7 +18,11 @@ from harness.long import long
 from harness.procedures import follow
 from harness.waiting import eventually, never
 
-pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs("mesos", "mesos-master", "mesos-agent")]
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.ours_only("the manual is ours"),
+    pytest.mark.needs("mesos", "mesos-master", "mesos-agent"),
+]
 
 
 @pytest.fixture

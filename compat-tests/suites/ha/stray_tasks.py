@@ -2,13 +2,13 @@
 
 import contextlib
 import fcntl
-import os
 import socket
 
 import pytest
 
 from harness import cluster as clusters
 from harness import http, messages
+from harness.long import long
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
 from harness.waiting import eventually
@@ -159,7 +159,7 @@ def test_the_old_copy_of_a_relaunched_task_is_killed_and_the_new_one_stays_runni
     assert is_locked(tmp_path / "new")
 
 
-@pytest.mark.skipif(not os.environ.get("COMPAT_LONG"), reason="long: set COMPAT_LONG=1, as scripts/test --long does")
+@long
 @pytest.mark.ours_only("an agent of 1.11.0 reports the task as running")
 @pytest.mark.parametrize("master_kind", ["ours", "upstream"])
 def test_a_failover_during_a_teardown_leaves_no_task_and_a_working_master(daemons, tmp_path, master_kind):

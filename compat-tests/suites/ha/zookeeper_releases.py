@@ -1,5 +1,4 @@
 """Masters, agents and frameworks on the releases of ZooKeeper that clusters run, from 3.4 to the newest."""
-import os
 import shutil
 import subprocess
 import sys
@@ -11,11 +10,12 @@ from harness import http, java, privileges
 from harness.cluster import BIN_DIR, REPOSITORY, plain_environment, scratch
 from harness.driver import Driver
 from harness.election import agent, enter, path  # noqa: F401
+from harness.long import long
 from harness.ports import free_port
 from harness.waiting import eventually
 from harness.zookeeper import SESSION, ElectedMaster, GenuineMaster, ZooKeeper, closing, delete_nodes, missing
 
-pytestmark = pytest.mark.needs("mesos-master", "mesos-agent")
+pytestmark = [pytest.mark.slow, pytest.mark.needs("mesos-master", "mesos-agent")]
 
 #: None is Debian's.
 RELEASES = ["3.4.14", None, "3.9.5"]
@@ -111,7 +111,7 @@ def test_who_may_create_below_a_node_need_not_read_it(path, enter, daemons):  # 
 # --- Names ----------------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.skipif(not os.environ.get("COMPAT_LONG"), reason="long: set COMPAT_LONG=1, as scripts/test --long does")
+@long
 @privileges.needs(privileges.NETWORKS)
 def test_names_that_take_longer_than_a_session_are_found(target):
     if missing():

@@ -12,6 +12,7 @@ import pytest
 
 from backports import read_toml
 from harness import cluster as clusters, http, zookeeper as election
+from harness.long import IS_LONG, long
 from harness.ports import free_port
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
@@ -20,8 +21,6 @@ from suites.kit.support.conformance import NAME, ended, run, started
 from kit import target as targets
 
 pytestmark = pytest.mark.skipif("COMPAT_FORK" in os.environ, reason="tests the tests")
-LONG = bool(os.environ.get("COMPAT_LONG"))
-long = pytest.mark.skipif(not LONG, reason="long: set COMPAT_LONG=1, as scripts/test --long does")
 SHORT = "probe or protobuf_subscriber or every_view or agents_state or registered"
 WAITING = ["--suite=operator_api", "-k", "heartbeats"]  # a case that stays subscribed for 15 seconds
 DOMAIN = json.dumps({"fault_domain": {"region": {"name": "here"}, "zone": {"name": "a"}}})
@@ -71,7 +70,7 @@ def host(target):
 
 def test_a_guest_passes_beside_a_neighbour_and_leaves_the_cluster_as_it_was(host):
     before = condition(host)
-    output = run(f"--target={host.master.address}", *([] if LONG else ["-k", SHORT]))
+    output = run(f"--target={host.master.address}", *([] if IS_LONG else ["-k", SHORT]))
     assert "finished on localhost" in output and "on other machines" not in output
     eventually(lambda: condition(host) == before, what="the cluster is as it was")
     assert all(name.startswith((NAME, "mesos-execute")) for name in frameworks(host.master.address, "completed_frameworks"))

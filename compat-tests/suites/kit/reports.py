@@ -1,18 +1,16 @@
-"""The test runner's own verdicts: which failures are retried, how the reports show a retry or a hang, and which programs are out of date."""
+"""The test runner's own verdicts: how the reports show a failure or a hang, and which programs are out of date."""
 
 import ast
-import json
 import os
 import shutil
 import sys
-import xml.etree.ElementTree as xml
 
 import pytest
 
 from harness import deadline
 from harness.cluster import REPOSITORY
 from harness.waiting import Timeout
-from report import age, catalog, ledger, retries, writers
+from report import age, catalog, ledger, writers
 from report.outcomes import Case
 from suites.kit.support.conformance import run
 
@@ -21,33 +19,6 @@ pytestmark = pytest.mark.ours_only("tests the runner, not a target")
 
 def failure(number=0, died=False):
     return Case(f"suites/example.py::test_{number}", "failed", 1.0, "no offers\n\ntraceback", died=died)
-
-
-def passes(case):
-    return [Case(case.node, "passed", 1.0, "")]
-
-
-@pytest.mark.parametrize("name", ["ours", "master.example:5050"])
-def test_a_failure_is_final_unless_the_target_is_apache_mesos(name):
-    cases = [failure()]
-    retries.retry(cases, name, passes)
-    assert cases == [failure()]
-
-
-def test_crashes_and_many_failures_are_final_on_apache_mesos():
-    for cases in ([failure(died=True)], [failure(number) for number in range(retries.MAX_RETRIED + 1)]):
-        retries.retry(cases, "upstream", passes)
-        assert {case.outcome for case in cases} == {"failed"}
-
-
-def test_every_report_shows_a_retry_and_the_first_failure():
-    cases, about = [failure()], {"target": "upstream"}
-    retries.retry(cases, "upstream", passes)
-    assert "UNSTEADY example::test_0 passed only when retried: no offers" in writers.text(about, cases, {})
-    assert json.loads(writers.as_json(about, cases, {}))["suites"]["example"]["cases"][0]["unsteady"]
-    flaky = xml.fromstring(writers.junit(about, cases)).find("testsuite/testcase/flakyFailure")
-    assert flaky.get("message") == "no offers"
-    assert "traceback" in flaky.findtext("stackTrace")
 
 
 def test_a_list_of_sources_is_ignored_until_cargo_has_written_all_of_it(tmp_path):

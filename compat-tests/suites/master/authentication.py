@@ -15,6 +15,7 @@ from harness.sim_agent import SimAgent
 from harness.sim_master import SimMaster
 from harness.waiting import never
 
+pytestmark = pytest.mark.basic
 CREDENTIALS = {"credentials": [{"principal": "ops", "secret": "ops-s"}, {"principal": "peer", "secret": "peer-s"}]}
 
 

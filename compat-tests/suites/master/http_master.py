@@ -10,7 +10,7 @@ from harness.golden import steady
 from harness.waiting import eventually
 from harness.v1_scheduler import capabilities
 
-pytestmark = pytest.mark.guest(read_only=True)
+pytestmark = [pytest.mark.basic, pytest.mark.guest(read_only=True)]
 HEADERS_SHOWN = ("Content-Type", "Allow", "Location", "Transfer-Encoding", "WWW-Authenticate", "Content-Encoding", "Content-Disposition")
 MAPS = ("metrics",)
 RESOURCES = {"cpus", "mem", "disk", "gpus"}

@@ -11,7 +11,7 @@ from harness.operator import Operator
 from harness.v1_tasks import dev, task
 from harness.waiting import eventually, takes
 
-pytestmark = pytest.mark.guest(read_only=True)
+pytestmark = [pytest.mark.basic, pytest.mark.guest(read_only=True)]
 
 
 @pytest.fixture

@@ -11,6 +11,7 @@ from harness.messages import internal
 from harness.v1_tasks import dev, sorted_resources
 from harness.waiting import eventually
 
+pytestmark = pytest.mark.basic
 WINDOW = {"start": {"nanoseconds": 1900000000000000000}, "duration": {"nanoseconds": 3600000000000}}
 
 

@@ -125,6 +125,7 @@ def check_random_flags(daemon, chance, count):
     assert count / 10 < sum(refused) < count * 9 / 10, "the cases hardly test one of the outcomes"
 
 
+@pytest.mark.basic
 @both_daemons
 def test_every_flag_has_values_to_draw_from(daemon):
     usage = subprocess.run([BIN_DIR / f"mesos-{daemon}", "--help"], capture_output=True, text=True, env=plain_environment(), check=True)

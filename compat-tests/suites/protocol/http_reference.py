@@ -238,6 +238,7 @@ def test_the_examples_with_images_and_resource_providers(target, tmp_path):
         retired.close()
 
 
+@pytest.mark.basic
 @ours
 def test_the_pages_are_current_and_each_entry_has_a_check(tmp_path):
     subprocess.run([sys.executable, clusters.REPOSITORY / "scripts/docs/http_reference.py", tmp_path], check=True)

@@ -10,7 +10,7 @@ from harness.tasks import command_task
 from harness.v1_tasks import MULTI
 from harness.waiting import eventually, never
 
-pytestmark = pytest.mark.guest(read_only=True)
+pytestmark = [pytest.mark.basic, pytest.mark.guest(read_only=True)]
 READS = ["GET_HEALTH", "GET_FLAGS", "GET_VERSION", "GET_METRICS", "GET_LOGGING_LEVEL", "GET_STATE", "GET_AGENTS", "GET_FRAMEWORKS",
          "GET_EXECUTORS", "GET_OPERATIONS", "GET_TASKS", "GET_ROLES", "GET_WEIGHTS", "GET_MASTER", "GET_MAINTENANCE_STATUS",
          "GET_MAINTENANCE_SCHEDULE", "GET_QUOTA"]

@@ -8,7 +8,7 @@ from harness.golden import steady
 from harness.pid_scheduler import PidScheduler
 from harness.waiting import eventually, never
 
-pytestmark = pytest.mark.guest(credentials=False)
+pytestmark = [pytest.mark.basic, pytest.mark.guest(credentials=False)]
 QUICK = 1.0
 
 

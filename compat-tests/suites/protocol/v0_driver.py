@@ -11,7 +11,11 @@ from harness.golden import steady
 from harness.messages import internal
 from harness.waiting import Timeout, eventually, never
 
-pytestmark = [pytest.mark.guest(credentials=False), pytest.mark.skipif(not (ORACLE / "bin/python").exists(), reason="the native driver is not installed")]
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.guest(credentials=False),
+    pytest.mark.skipif(not (ORACLE / "bin/python").exists(), reason="the native driver is not installed"),
+]
 AWARE = [{"type": "PARTITION_AWARE"}, {"type": "MULTI_ROLE"}, {"type": "RESERVATION_REFINEMENT"}]
 NO_FILTER = {"refuse_seconds": 0}
 RUNNING, STOPPED, ABORTED = 2, 4, 3

@@ -9,7 +9,11 @@ from harness.driver import Driver
 from harness.tasks import command_task, custom_task
 from harness.waiting import Timeout, eventually
 
-pytestmark = [pytest.mark.guest(credentials=False), pytest.mark.skipif(not (ORACLE / "bin/python").exists(), reason="the native driver is not installed")]
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.guest(credentials=False),
+    pytest.mark.skipif(not (ORACLE / "bin/python").exists(), reason="the native driver is not installed"),
+]
 NO_FILTER = {"refuse_seconds": 0}
 
 

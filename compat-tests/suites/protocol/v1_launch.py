@@ -9,6 +9,7 @@ from harness.golden import steady
 from harness.v1_tasks import MULTI, NO_FILTER, dev, essence, executor, group, shown, sorted_resources, task, with_executor
 from harness.waiting import eventually
 
+pytestmark = pytest.mark.basic
 # --- launching
 
 def test_a_launched_task_reaches_the_agent_and_its_updates_come_back(master, agents, schedulers, golden):

@@ -10,6 +10,7 @@ from harness.v1_scheduler import capabilities
 from harness.v1_tasks import MULTI, NO_FILTER, dev, essence, task
 from harness.waiting import eventually, never
 
+pytestmark = pytest.mark.basic
 # --- offers
 
 @pytest.mark.parametrize("kind", ["multi-role", "single role", "single role without refinement"])

@@ -12,7 +12,7 @@ from harness.v1_scheduler import capabilities
 from harness.v1_tasks import MULTI, dev, executor, group, shown, task
 from harness.waiting import Timeout, eventually, takes
 
-pytestmark = pytest.mark.guest
+pytestmark = [pytest.mark.basic, pytest.mark.guest]
 
 # --- subscription
 

@@ -14,7 +14,7 @@ from harness.v1_tasks import dev, task
 from harness.waiting import eventually
 from harness.zookeeper import MASTERS
 
-pytestmark = pytest.mark.needs("mesos")
+pytestmark = [pytest.mark.basic, pytest.mark.needs("mesos")]
 MASTER_FLAGS = {"allocation_interval": "50ms"}
 
 

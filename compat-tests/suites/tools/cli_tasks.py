@@ -12,7 +12,7 @@ from harness.tasks import command_task
 from harness.v1_tasks import dev
 from harness.waiting import eventually
 
-pytestmark = pytest.mark.needs("mesos", "mesos-execute")
+pytestmark = [pytest.mark.basic, pytest.mark.needs("mesos", "mesos-execute")]
 ANY_MASTER = True
 
 

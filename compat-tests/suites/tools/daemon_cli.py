@@ -13,7 +13,10 @@ from harness.golden import DIRECTORY as RECORDS
 from harness.ports import free_port
 from harness.waiting import eventually
 
-pytestmark = pytest.mark.ours_only("there are no upstream executables: the oracle is a library inside Python")
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.ours_only("there are no upstream executables: the oracle is a library inside Python"),
+]
 DAEMONS = ["mesos-master", "mesos-agent"]
 
 

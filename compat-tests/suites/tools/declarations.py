@@ -10,7 +10,7 @@ import pytest
 
 from harness.cluster import REPOSITORY
 
-pytestmark = pytest.mark.ours_only("the source is ours")
+pytestmark = [pytest.mark.basic, pytest.mark.ours_only("the source is ours")]
 SOURCE = REPOSITORY / "src"
 #: Flags whose check accepts only the default.
 ONLY_CHECKED = {"registry_strict"}

@@ -168,6 +168,7 @@ def test_under_apaches_master_the_command_says_what_it_could_not_check(site):
     assert states(site) == {"node1": "active"}
 
 
+@long
 @pytest.mark.skipif(
     not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --long sets it"
 )

@@ -22,11 +22,11 @@ from harness.shown_output import step, without_run_progress
 from harness.waiting import eventually
 from harness.zookeeper import ZooKeeper
 from harness.cgroups import why_not
+from harness.long import long
 from suites.tools.support.secured_hosts import wait_for_agents
 from harness.packages import PROGRAMS, make
 
 pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs(*PROGRAMS)]
-long = pytest.mark.skipif(not os.environ.get("COMPAT_LONG"), reason="long: set COMPAT_LONG=1, as scripts/test --long does")
 
 
 def blocks(page):

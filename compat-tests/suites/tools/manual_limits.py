@@ -15,7 +15,7 @@ import pytest
 
 from harness.cluster import REPOSITORY
 
-pytestmark = pytest.mark.ours_only("the manual is ours")
+pytestmark = [pytest.mark.basic, pytest.mark.ours_only("the manual is ours")]
 REFERENCE = REPOSITORY / "docs/reference"
 SOURCES = pathlib.Path(__file__).parent / "support/limits.txt"
 PAGES = [*REPOSITORY.glob("*.md"), *sorted(REPOSITORY.glob("docs/**/*.md"))]

@@ -11,7 +11,7 @@ from harness.cluster import REPOSITORY
 from harness.jvm_packages import conda
 from harness.waiting import eventually
 
-pytestmark = pytest.mark.ours_only("the manual is ours")
+pytestmark = [pytest.mark.slow, pytest.mark.ours_only("the manual is ours")]
 MDBOOK = "0.5.2"
 DOCS = REPOSITORY / "docs"
 #: The window of a small laptop, and a phone.

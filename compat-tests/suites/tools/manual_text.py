@@ -12,7 +12,7 @@ from harness import interface
 from harness.cluster import BIN_DIR, REPOSITORY
 from harness.messages import message_class
 
-pytestmark = pytest.mark.ours_only("the manual is ours")
+pytestmark = [pytest.mark.basic, pytest.mark.ours_only("the manual is ours")]
 README = REPOSITORY / "README.md"
 SUMMARY = REPOSITORY / "docs/SUMMARY.md"
 DOCS = sorted((REPOSITORY / "docs").rglob("*.md"))
@@ -138,6 +138,7 @@ def released_paths():
     return runpy.run_path(str(RELEASED_PATHS))["released"]()
 
 
+@pytest.mark.extra
 def test_pages_that_programs_and_scripts_name_exist():
     found = subprocess.check_output(["git", "grep", "-ohIE", r"\bdocs/[a-z/-]+\.md", "src", "scripts"], cwd=REPOSITORY, text=True)
     # Doctor's JSON and the alerts keep the paths of their runbooks, even if those become stubs.

@@ -16,7 +16,7 @@ from harness.tasks import command_task
 from harness.v1_tasks import dev
 from harness.waiting import eventually
 
-pytestmark = pytest.mark.needs("mesos")
+pytestmark = [pytest.mark.basic, pytest.mark.needs("mesos")]
 
 
 @pytest.fixture

@@ -9,7 +9,11 @@ from harness.cluster import BIN_DIR, plain_environment
 from harness.identity import NAME, role
 from harness.waiting import eventually
 
-pytestmark = [pytest.mark.guest(credentials=False), pytest.mark.needs("mesos-execute")]
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.guest(credentials=False),
+    pytest.mark.needs("mesos-execute"),
+]
 
 
 def execute(cluster, *arguments, timeout=40):

@@ -13,7 +13,11 @@ from harness import http, privileges
 from harness.cluster import BIN_DIR, Cluster, agent_active, plain_environment
 from harness.local_cluster import as_user, local, temporary  # noqa: F401
 
-pytestmark = [pytest.mark.ours_only("the oracle has no such program"), pytest.mark.needs("mesos-local", "mesos-execute")]
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.ours_only("the oracle has no such program"),
+    pytest.mark.needs("mesos-local", "mesos-execute"),
+]
 WEIGHTS = [{"role": "a", "weight": 2.0}]
 
 
@@ -88,6 +92,7 @@ def test_a_second_cluster_in_the_same_directory_is_refused(local):  # noqa: F811
     run_task(first)
 
 
+@pytest.mark.extra
 @privileges.needs(privileges.USERS)
 @pytest.mark.parametrize("users", [("root", "nobody"), ("nobody", "root")], ids="-".join)
 def test_two_users_take_turns(local, temporary, users):  # noqa: F811
@@ -100,6 +105,7 @@ def test_two_users_take_turns(local, temporary, users):  # noqa: F811
         assert cluster.process.wait(60) == 0
 
 
+@pytest.mark.extra
 @privileges.needs(privileges.USERS)
 def test_images_names_everything_that_is_missing(temporary):  # noqa: F811
     command = [shutil.copy(BIN_DIR / "mesos-local", temporary), "--images", "--quiet", "--ip=127.0.0.1", "--port=0", f"--work_dir={temporary}/work"]
@@ -109,6 +115,7 @@ def test_images_names_everything_that_is_missing(temporary):  # noqa: F811
     assert not (temporary / "work").exists()
 
 
+@pytest.mark.extra
 @privileges.needs(privileges.NETWORKS)
 @pytest.mark.parametrize("ip, warns", [("127.0.0.1", False), (GATEWAY, True)])
 def test_an_open_address_is_reported_even_with_quiet(local, ip, warns):  # noqa: F811

@@ -20,7 +20,7 @@ from harness.scripted_registry import Registry, layer, refusal
 from harness.tls import certificates, start  # noqa: F401
 from harness.waiting import eventually
 
-pytestmark = pytest.mark.needs("mesos", *Cluster.HELPERS)
+pytestmark = [pytest.mark.basic, pytest.mark.needs("mesos", *Cluster.HELPERS)]
 
 
 @pytest.fixture
@@ -152,6 +152,7 @@ def test_an_image_on_an_agent_without_support_names_the_flags(mesos):
     assert error.count("--image_providers=docker") == 1 and "docker/runtime" in error
 
 
+@pytest.mark.extra
 @pytest.mark.ours_only("Apache agents do not report pulls")
 @pytest.mark.skipif(bool(cgroups.why_not()), reason=str(cgroups.why_not()))
 def test_a_slow_pull_is_reported_and_the_images_own_command_runs(tmp_path):

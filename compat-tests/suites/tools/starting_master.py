@@ -9,7 +9,11 @@ import pytest
 
 from harness.cluster import BIN_DIR, plain_environment
 
-pytestmark = [pytest.mark.ours_only("1.11.0 warns of every refusal"), pytest.mark.needs("mesos-execute")]
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.ours_only("1.11.0 warns of every refusal"),
+    pytest.mark.needs("mesos-execute"),
+]
 NO_ROUTE, RECOVERING, END = (404, b"404 Not Found."), (503, b"Master has not finished recovery"), (400, b"end of the script")
 
 
