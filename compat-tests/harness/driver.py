@@ -5,7 +5,7 @@ import threading
 
 from .cluster import CACHE, ORACLE, REPOSITORY, SCRATCH, oracle_environment
 from .identity import framework_info
-from .waiting import Timeout
+from .waiting import Timeout, patient
 
 
 TERMINAL = {"TASK_FINISHED", "TASK_FAILED", "TASK_KILLED", "TASK_ERROR", "TASK_LOST", "TASK_DROPPED", "TASK_GONE"}
@@ -40,6 +40,8 @@ class LineProcess:
 
     def wait(self, event, matches=None, since=0, seconds=20.0):
         """The first event of that name at or after position `since`."""
+        seconds = patient(seconds)
+
         def seen():
             return next((e for e in self.events[since:] if e["event"] == event and (matches is None or matches(e))), None)
         with self.condition:

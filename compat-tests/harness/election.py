@@ -3,7 +3,7 @@ import re
 
 import pytest
 
-from .zookeeper import AGENTS, MASTERS, ZooKeeper, closing, missing
+from .zookeeper import AGENTS, MASTERS, SESSION, ZooKeeper, closing, missing
 
 
 @pytest.fixture(scope="module")
@@ -37,10 +37,10 @@ def kazoo(zookeeper):
 
 
 @pytest.fixture
-def enter(request, target, daemons):
-    """enter(url, flag=value, ...): a master of the target that takes part in the election there. A module may set CANDIDATE_FLAGS."""
+def enter(target, daemons):
+    """enter(url, flag=value, ...): a master of the target that takes part in the election there."""
     def start(url, wait=True, **flags):
-        return daemons(MASTERS[target](url, getattr(request.module, "CANDIDATE_FLAGS", {}) | flags)).start(wait)
+        return daemons(MASTERS[target](url, flags)).start(wait)
     return start
 
 
@@ -48,7 +48,7 @@ def enter(request, target, daemons):
 def agent(target, daemons):
     """agent(url): an agent of the target that looks for its master there."""
     def start(url):
-        flags = dict(registration_backoff_factor="50ms", zk_session_timeout="2secs")
+        flags = dict(registration_backoff_factor="50ms", zk_session_timeout=SESSION)
         return daemons(AGENTS[target](url, flags)).start(wait=False)
     return start
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 from . import http
-from .waiting import eventually
+from .waiting import PATIENCE, eventually
 from .zookeeper import AGENTS, MASTERS, SESSION, ZooKeeper, delete_nodes, wait_nodes
 
 #: A run with COMPAT_FAILOVERS measures failovers, so its sessions are short and really expire.
@@ -92,7 +92,7 @@ class World:
         if not MEASURES:
             meanwhile()
             delete_nodes(self.zookeeper, self.PATH, dead)
-        notice = notices.get(timeout=20)
+        notice = notices.get(timeout=PATIENCE)
         self.leader.wait_leads(20)
         led = time.monotonic()
         self.wait_agents()

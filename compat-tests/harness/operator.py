@@ -3,7 +3,7 @@ import json
 import time
 
 from . import http
-from .waiting import Timeout
+from .waiting import Timeout, patient
 
 
 class Operator:
@@ -19,7 +19,7 @@ class Operator:
 
     def wait(self, type, matches=lambda event: True, seconds=10):
         """The next event of that type, among those read before or to come."""
-        deadline, position = time.monotonic() + seconds, 0
+        deadline, position = time.monotonic() + patient(seconds), 0
         while True:
             for event in self.events[position:]:
                 position += 1

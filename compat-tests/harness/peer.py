@@ -7,7 +7,7 @@ import time
 from . import pki
 from .http import Connection
 from .identity import HOST
-from .waiting import Timeout
+from .waiting import Timeout, patient
 
 Message = collections.namedtuple("Message", "to name sender body headers")
 
@@ -134,6 +134,7 @@ class Peer:
 
     def wait(self, name, matches=None, since=0, seconds=15.0):
         """The first message whose name ends so, arrived at or after inbox position `since`."""
+        seconds = patient(seconds)
         deadline = time.monotonic() + seconds
         with self.condition:
             while True:

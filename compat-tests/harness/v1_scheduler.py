@@ -7,7 +7,7 @@ import time
 from . import secured
 from .http import Connection, RecordStream, post_json
 from .identity import framework_info
-from .waiting import Timeout
+from .waiting import Timeout, patient
 
 PATH = "/api/v1/scheduler"
 
@@ -50,6 +50,8 @@ class EventStream:
 
     def wait(self, type, matches=None, since=0, seconds=15.0):
         """The first event of that type at or after position `since`."""
+        seconds = patient(seconds)
+
         def seen():
             return next((e for e in self.events[since:] if e["type"] == type and (matches is None or matches(e))), None)
         with self.condition:
@@ -60,7 +62,7 @@ class EventStream:
     def wait_end(self, seconds=15.0):
         """Waits until the other side closed the stream."""
         with self.condition:
-            if not self.condition.wait_for(lambda: self.ended, seconds):
+            if not self.condition.wait_for(lambda: self.ended, patient(seconds)):
                 raise Timeout(f"the stream did not end; got {self.events[-3:]}")
 
     def mark(self):
@@ -106,7 +108,7 @@ class V1Scheduler(EventStream):
 
     def offers(self, since=0, seconds=15.0):
         """The offers of the next OFFERS event (that has some of the agent)."""
-        deadline = time.monotonic() + seconds
+        deadline = time.monotonic() + patient(seconds)
         while True:
             event = self.wait("OFFERS", since=since, seconds=deadline - time.monotonic())
             offers = event["offers"]["offers"]
@@ -147,7 +149,7 @@ class V1Scheduler(EventStream):
 
     def acknowledged(self, task_id, since=0, seconds=30.0):
         """The task's statuses from position `since` on, repeated ones too, each acknowledged if it has a uuid."""
-        deadline, position = time.monotonic() + seconds, since
+        deadline, position = time.monotonic() + patient(seconds), since
         while True:
             event = self.wait("UPDATE", lambda e: e["update"]["status"]["task_id"]["value"] == task_id, position, deadline - time.monotonic())
             position = next(n for n in range(position, len(self.events)) if self.events[n] is event) + 1

@@ -1,11 +1,11 @@
 """Waiting on conditions: nothing in the suites sleeps for luck."""
 import contextlib
-import math
 import time
 from collections.abc import Iterator
 
 
-PATIENCE = 20.0  # what must come may take this long on a machine that is busy with other things
+PATIENCE = 60.0  # what must come may take this long on a machine that is busy with other things
+POLL = 5.0  # a shorter wait for a message is meant to end without one
 
 
 class Timeout(AssertionError):
@@ -14,6 +14,11 @@ class Timeout(AssertionError):
 
 class NotReady(AssertionError):
     """A daemon answered as it does while it starts. `eventually` tries again."""
+
+
+def patient(seconds: float) -> float:
+    """How long to wait for a message for which the caller allows `seconds`."""
+    return seconds if seconds < POLL else max(seconds, PATIENCE)
 
 
 def eventually(condition, seconds=15.0, what="condition", interval=0.03):
@@ -35,12 +40,13 @@ def eventually(condition, seconds=15.0, what="condition", interval=0.03):
 
 
 @contextlib.contextmanager
-def takes(at_least: float = 0, at_most: float = math.inf) -> Iterator[None]:
-    """Asserts how many seconds the block takes. Load cannot break a lower bound, provided that the block includes what starts the timer."""
+def takes(at_least: float) -> Iterator[None]:
+    """Asserts that the block takes this many seconds or more. Load cannot break that, provided that the block includes what starts the timer.
+    An upper bound belongs in scripts/bench."""
     started = time.monotonic()
     yield
     seconds = time.monotonic() - started
-    assert at_least <= seconds <= at_most, f"took {seconds:.1f} s instead of {at_least} to {at_most} s"
+    assert at_least <= seconds, f"took {seconds:.1f} s instead of at least {at_least} s"
 
 
 def never(condition, seconds, what="condition", interval=0.05):

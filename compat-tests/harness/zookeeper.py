@@ -16,7 +16,7 @@ from . import http
 from .cluster import Daemon, OracleAgent, OracleMaster, OurAgent, OurMaster, plain_environment
 from .jvm_packages import maven
 from .ports import free_port
-from .waiting import eventually
+from .waiting import PATIENCE, eventually, patient
 
 JAR = pathlib.Path(os.environ.get("COMPAT_ZOOKEEPER", "/usr/share/java/zookeeper.jar"))
 #: Outlasts the stalls of a busy machine. `delete_nodes` saves the wait for its end.
@@ -79,7 +79,7 @@ class ZooKeeper(Daemon):
 
     def client(self, credentials=None):
         client = KazooClient(self.address, timeout=10, auth_data=[("digest", credentials)] if credentials else None)
-        client.start(20)
+        client.start(PATIENCE)
         return client
 
 
@@ -146,6 +146,7 @@ class Candidate:
         return answer.header("Location") if answer.status == 307 else None
 
     def wait_ended(self, seconds=20):
+        seconds = patient(seconds)
         try:
             return self.process.wait(seconds)
         except subprocess.TimeoutExpired:
@@ -160,7 +161,7 @@ class ElectedMaster(Candidate, OurMaster):
         return self.directory / "work/master"
 
     def __init__(self, zk, flags=None, **more):
-        super().__init__(dict(dict(zk=zk, zk_session_timeout="2secs"), **(flags or {})), **more)
+        super().__init__(dict(dict(zk=zk, zk_session_timeout=SESSION), **(flags or {})), **more)
 
     def launch(self):
         flags = dict(dict(registry="in_memory", hostname="localhost", ip="127.0.0.1", port=self.port, work_dir=self.work_dir), **self.flags)
@@ -172,7 +173,7 @@ class GenuineMaster(Candidate, OracleMaster):
     """One of Apache Mesos."""
 
     def __init__(self, zk, flags=None, **more):
-        super().__init__(flags=dict(dict(registry="in_memory", zk=zk, zk_session_timeout="2secs", quorum=1), **(flags or {})), **more)
+        super().__init__(flags=dict(dict(registry="in_memory", zk=zk, zk_session_timeout=SESSION, quorum=1), **(flags or {})), **more)
 
 
 class FollowingAgent(OurAgent):

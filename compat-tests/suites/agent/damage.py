@@ -94,7 +94,7 @@ def test_an_agent_without_tasks_does_not_start_when_all_reservations_are_lost(da
     (meta / "boot_id").write_text("another boot")
     for file in [*meta.glob("resources/*"), meta / "resources.copy"]:
         file.write_bytes(b"")
-    assert site.agent.start(wait=False).process.wait(20) == 1 and "--no-strict" in site.agent.log()
+    assert site.agent.start(wait=False).process.wait(60) == 1 and "--no-strict" in site.agent.log()
     site.agent.flags["strict"] = "false"
     site.restart_agent()
     assert (site.agent.work_dir / "volumes/roles/dev/v").is_dir()
@@ -183,7 +183,7 @@ def test_a_second_agent_is_refused_the_same_work_dir_and_leaves_tasks_alone_with
     site = WithNeighbour(daemons)
     same = daemons(clusters.OurAgent(site.master.address, flags={"work_dir": site.agent.work_dir})).start(wait=False)
     other = daemons(clusters.OurAgent("127.0.0.1:1", flags={"runtime_dir": site.agent.directory / "run"})).start(wait=False)
-    assert same.process.wait(20) == 1 and "Another agent is running" in same.log() and "rm -f" not in same.log()
+    assert same.process.wait(60) == 1 and "Another agent is running" in same.log() and "rm -f" not in same.log()
     other.until(lambda: "Finished recovery" in other.log(), 20, "has started")
     assert "Leaving container" in other.log()
     site.all_is_well()
@@ -192,7 +192,7 @@ def test_a_second_agent_is_refused_the_same_work_dir_and_leaves_tasks_alone_with
 def test_a_launcher_dir_may_be_relative_and_an_empty_one_is_refused_unless_tasks_run(daemons):
     site = WithNeighbour(daemons, launcher_dir=os.path.relpath(clusters.BIN_DIR, clusters.SCRATCH / "agent"))
     new = daemons(clusters.OurAgent(site.master.address, flags={"launcher_dir": "/nope"})).start(wait=False)
-    assert new.process.wait(20) == 1 and "'/nope' has no mesos-containerizer" in new.log()
+    assert new.process.wait(60) == 1 and "'/nope' has no mesos-containerizer" in new.log()
     site.agent.kill()
     site.agent.flags["launcher_dir"] = "/nope"
     site.restart_agent()

@@ -151,7 +151,7 @@ def test_containers_outlive_their_agent_and_those_that_nobody_knows_end(cluster,
         group("stranger", controller).mkdir(exist_ok=True)
         (group("stranger", controller) / "cgroup.procs").write_text(str(stranger.pid))
     cluster.agent.start()
-    assert stranger.wait(10) == -signal.SIGKILL
+    assert stranger.wait(60) == -signal.SIGKILL
     eventually(lambda: gone("stranger"), 10, "its cgroups are removed")
     assert container_of(cluster, scheduler) == container and all(alive(p) for p in processes)
     eventually(lambda: containers(cluster)[0]["statistics"]["mem_total_bytes"], 10, "the container is measured again")

@@ -196,7 +196,7 @@ def test_a_framework_that_names_neither_user_nor_host_has_both_before_and_after_
         full_name = socket.getaddrinfo(socket.gethostname(), None, flags=socket.AI_CANONNAME)[0][3]
         assert (found["user"], found["hostname"]) == (pwd.getpwuid(os.getuid()).pw_name, full_name)
         process.process.stdin.close()
-        process.process.wait(20)
+        process.process.wait(60)
         assert not process.of("error") and not java.complaints(process)
     finally:
         process.close()

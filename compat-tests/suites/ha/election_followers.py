@@ -10,11 +10,9 @@ from harness.ports import free_port
 from harness.tasks import command_task
 from harness.waiting import eventually, never
 from harness.election import agent, elect, enter, path, server, zookeeper  # noqa: F401
-from harness.zookeeper import Proxy
+from harness.zookeeper import Proxy, delete_nodes
 
 pytestmark = pytest.mark.needs("mesos-master", "mesos-agent", "mesos-executor", "mesos-containerizer", "mesos-fetcher", "mesos-execute")
-# A session that outlasts a stall of the machine. Cases that wait for one to expire ask for a short one.
-CANDIDATE_FLAGS = {"zk_session_timeout": "10secs"}
 
 
 @pytest.fixture
@@ -99,23 +97,25 @@ def running(master):
 
 
 def test_a_command_is_seen_through_the_death_of_the_leader(elect, zookeeper, path, agent):
-    first, second = elect(2, zk_session_timeout="2secs")
+    first, second = elect(2)
     agent(zookeeper.url(path))
     command = execute(zookeeper.url(path), "sleep 6")
     eventually(lambda: running(first), 30, "the task runs")
     first.kill()
+    delete_nodes(zookeeper, path, first)
     second.wait_leads()
     finished(command)
 
 
 @pytest.mark.needs("examples/launch")
 def test_our_v0_driver_is_seen_through_the_death_of_the_leader(elect, zookeeper, path, agent):
-    first, second = elect(2, zk_session_timeout="2secs")
+    first, second = elect(2)
     agent(zookeeper.url(path))
     program = [clusters.BIN_DIR / "examples/launch", zookeeper.url(path), "2", "sleep 6"]
     launch = subprocess.Popen(program, env=clusters.plain_environment(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     eventually(lambda: len(running(first)) == 2, 30, "the tasks run")
     first.kill()
+    delete_nodes(zookeeper, path, first)
     second.wait_leads()
     output, _ = launch.communicate(timeout=60)
     assert output.count("TASK_FINISHED") == 2, output
@@ -139,6 +139,7 @@ def test_an_agent_cut_off_waits_and_comes_back(zookeeper, elect, path, agent):
         proxy.close()
 
 
+@pytest.mark.timed
 def test_a_slow_server_slows_everybody_down_and_no_more(server, path, enter, agent, driver):
     server.start()
     proxy = Proxy(server.port, delay=0.2)
@@ -157,7 +158,7 @@ def test_tasks_outlive_an_outage_of_zookeeper(server, path, enter, agent, driver
     """The leader gives up, and whoever supervises it starts it again; the agent and the framework wait."""
     server.start()
     url = server.url(path)
-    master = enter(url, zk_session_timeout="2secs").wait_leads()
+    master = enter(url).wait_leads()
     agent(url)
     framework = driver(url)
     offer = framework.offers()[0]

@@ -1,7 +1,6 @@
 """What becomes of leaders and followers when sessions with ZooKeeper break, stall or expire."""
 import json
 import signal
-import time
 
 import pytest
 
@@ -9,7 +8,7 @@ from harness import http
 from harness.election import elect, enter, kazoo, path, server, zookeeper  # noqa: F401
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.waiting import eventually, never
-from harness.zookeeper import AGENTS, Ensemble, Proxy, closing, nodes, wait_nodes
+from harness.zookeeper import AGENTS, Ensemble, Proxy, closing, delete_nodes, nodes, wait_nodes
 
 pytestmark = pytest.mark.needs("mesos-master")
 
@@ -18,25 +17,26 @@ LOST = ("Lost candidacy as a leader... committing suicide!", "Lost leadership af
 
 
 def test_the_number_of_sessions_of_a_master(server, path, enter, target):
-    enter(server.start().url(path), registry="replicated_log", quorum=1, zk_session_timeout="10secs").wait_leads()
+    enter(server.start().url(path), registry="replicated_log", quorum=1).wait_leads()
     eventually(lambda: server.word("cons").count("sid=") == (4 if target == "upstream" else 2), what="the number of sessions")
 
 
 def test_a_leader_whose_node_is_removed_exits(elect, kazoo, path):
-    first, second = elect(2, zk_session_timeout="10secs")
+    first, second = elect(2)
     kazoo.delete(f"{path}/{nodes(kazoo, path)[0][0]}")
     assert first.wait_ended() == 1
     assert any(f"EXIT with status 1: {text}" in first.log() for text in LOST)
     second.wait_leads()
 
 
-def test_a_follower_whose_node_is_removed_contends_again(elect, kazoo, path):
+def test_a_follower_whose_node_is_removed_contends_again(elect, zookeeper, kazoo, path):
     first, second = elect(2)
     before = nodes(kazoo, path)
     kazoo.delete(f"{path}/{before[1][0]}")
     after = wait_nodes(kazoo, 2, path)
     assert after[0][0] == before[0][0] and after[1][0] > before[1][0] and after[1][1] == before[1][1]
     first.kill()
+    delete_nodes(zookeeper, path, first)
     second.wait_leads()
 
 
@@ -57,11 +57,9 @@ def test_a_leader_cut_off_exits_before_long_and_a_follower_answers_503(zookeeper
         follower = enter(proxy.url(path))
         eventually(follower.points_to, what="the follower knows who leads")
         elsewhere = enter(zookeeper.url(path))
-        cut = time.monotonic()
         proxy.cut()
         assert leader.wait_ended() == 1
         assert any(text in leader.log() for text in LOST)
-        print(f"\nleader gave up {time.monotonic() - cut:.2f} s after it was cut off (session timeout 2 s)")
         answer = eventually(lambda: a if (a := http.get(follower.address, "/state")).status == 503 else None, what="nobody leads")
         assert answer.text == "No leader elected"
         elsewhere.wait_leads()
@@ -71,10 +69,11 @@ def test_a_leader_cut_off_exits_before_long_and_a_follower_answers_503(zookeeper
         proxy.close()
 
 
+@pytest.mark.timed
 def test_a_server_that_is_back_in_time_changes_nothing(server, path, enter):
     server.start()
-    leader = enter(server.url(path), zk_session_timeout="10secs").wait_leads()
-    follower = enter(server.url(path), zk_session_timeout="10secs")
+    leader = enter(server.url(path)).wait_leads()
+    follower = enter(server.url(path))
     follower.until(follower.points_to, 20, "knows who leads")
     server.kill()
     never(lambda: not leader.leads(), 2, "the leader gives up")
@@ -105,6 +104,7 @@ def test_a_master_waits_for_a_server_that_is_not_there_yet(server, path, enter):
     master.wait_leads(30)
 
 
+@pytest.mark.timed
 def test_a_server_that_stands_still_for_a_while_changes_nothing(server, path, enter):
     server.start()
     leader = enter(server.url(path), zk_session_timeout="6secs").wait_leads()
@@ -114,10 +114,11 @@ def test_a_server_that_stands_still_for_a_while_changes_nothing(server, path, en
     never(lambda: not leader.leads(), 3, "the leader gives up")
 
 
+@pytest.mark.timed
 def test_a_leader_stays_while_its_session_is_confirmed_and_nothing_else_is_answered(zookeeper, path, enter):
     proxy = Proxy(zookeeper.port)
     try:
-        leader = enter(proxy.url(path)).wait_leads()
+        leader = enter(proxy.url(path), zk_session_timeout="2secs").wait_leads()
         leader.until(lambda: "has entered the contest for leadership" in leader.log(), 20, "is a candidate")
         proxy.stuck = True
         never(lambda: not leader.alive(), 3, "the leader gives up")  # The session's timeout is 2 s.
@@ -176,7 +177,7 @@ def test_a_candidate_whose_entry_was_not_confirmed_stands_there_once(server, pat
 
 
 @pytest.mark.ours_only("a flag of ours")
-def test_with_recontend_a_leader_that_lost_begins_anew_in_the_same_process(elect, kazoo, path):
+def test_with_recontend_a_leader_that_lost_begins_anew_in_the_same_process(elect, zookeeper, kazoo, path):
     first, second = elect(2, on_lost_leadership="recontend")
     old = http.get_json(first.address, "/state")["id"]
     stream = V1Scheduler(first.address, name="f", roles=["*"], capabilities=capabilities("MULTI_ROLE")).subscribe()
@@ -186,6 +187,7 @@ def test_with_recontend_a_leader_that_lost_begins_anew_in_the_same_process(elect
     eventually(lambda: stream.ended, what="its event streams are closed")
     assert first.alive()
     second.kill()
+    delete_nodes(zookeeper, path, second)
     first.wait_leads()
     state = http.get_json(first.address, "/state")
     assert state["id"] != old and state["frameworks"] == [] and state["completed_frameworks"] == []
@@ -195,8 +197,8 @@ def test_with_recontend_a_leader_that_lost_begins_anew_in_the_same_process(elect
 @pytest.mark.needs("mesos-agent")
 @pytest.mark.ours_only("a flag of ours")
 def test_with_recontend_leadership_goes_round_without_a_process_ending(elect, zookeeper, kazoo, path, daemons):
-    masters = elect(3, on_lost_leadership="recontend", registry="replicated_log", quorum=2, zk_session_timeout="10secs")
-    flags = dict(registration_backoff_factor="50ms", zk_session_timeout="2secs")
+    masters = elect(3, on_lost_leadership="recontend", registry="replicated_log", quorum=2)
+    flags = dict(registration_backoff_factor="50ms")
     agents = [daemons(kind(zookeeper.url(path), flags)).start(wait=False) for kind in AGENTS.values()]
 
     def registered(master):
@@ -216,9 +218,10 @@ def test_with_recontend_leadership_goes_round_without_a_process_ending(elect, zo
         daemon.check_alive()
 
 
+@pytest.mark.timed
 @pytest.mark.ours_only("a flag of ours")
 def test_with_recontend_a_session_that_expired_is_no_end(elect, kazoo, path):
-    (master,) = elect(on_lost_leadership="recontend")
+    (master,) = elect(on_lost_leadership="recontend", zk_session_timeout="2secs")
     for number in range(1, 4):
         master.signal(signal.SIGSTOP)
         eventually(lambda: not nodes(kazoo, path), what="the session is over")

@@ -242,7 +242,7 @@ def test_a_damaged_log_is_refused_with_the_file_and_the_remedy(work):
     master = OurMaster(flags=dict(registry="replicated_log", work_dir=work.work_dir), directory=work.directory)
     with pytest.raises(AssertionError):
         master.start()
-    assert master.process.wait(10) == 1
+    assert master.process.wait(60) == 1
     text = master.log()
     assert damaged.name in text and "damaged" in text and "mesos registry restore" in text
     assert "never restore the directory from a copy" in text
@@ -254,7 +254,7 @@ def test_a_second_master_does_not_start_in_the_same_work_directory(work):
     other = OurMaster(flags=dict(registry="replicated_log", work_dir=work.work_dir))
     with pytest.raises(AssertionError):
         other.start()
-    assert other.process.wait(10) == 1 and "locked" in other.log()
+    assert other.process.wait(60) == 1 and "locked" in other.log()
     other.remove()
 
 

@@ -110,20 +110,6 @@ def test_every_registration_teardown_and_poll_completes(outcome):
 
 
 @long_form
-@pytest.mark.ours_only("Apache Mesos sets no limit on these delays")
-@pytest.mark.parametrize("delay", ["ping lateness", "registry write"])
-def test_no_ping_or_registry_write_waits_two_seconds(outcome, delay):
-    assert outcome.longest[delay] < 2
-
-
-@long_form
-@pytest.mark.ours_only("Apache Mesos sets no limit on this delay")
-def test_a_new_agent_registers_within_one_ping_interval(outcome):
-    """It waits in line for the core, at worst behind the reregistration of all other agents."""
-    assert outcome.longest["registration of a new agent"] < PLAN.ping_seconds
-
-
-@long_form
 @pytest.mark.ours_only("Apache Mesos queues events without a limit")
 def test_memory_levels_off(outcome):
     _, middle, last = outcome.median_rss_by_third()

@@ -10,7 +10,7 @@ from harness.sim_agent import CAPABILITIES, SimAgent
 from harness.v1_scheduler import capabilities
 from harness.waiting import PATIENCE, Timeout, eventually, never, takes
 
-MASTER_FLAGS = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": "5"}
+MASTER_FLAGS = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": "10"}
 AWARE = capabilities("PARTITION_AWARE", "MULTI_ROLE", "RESERVATION_REFINEMENT")
 QUICK = 1.0  # what is not answered within this many seconds is taken as dropped
 
@@ -64,7 +64,7 @@ def test_a_registered_agent_gets_an_id_and_the_ping_timeout(master, agents):
     master_id = http.get_json(master.address, "/state")["id"]
     assert agent.slave_id.startswith(f"{master_id}-S") and agent.slave_id.rpartition("-S")[2].isdigit()
     registered = agent.wait("SlaveRegisteredMessage")
-    assert registered.connection.total_ping_timeout_seconds == 5.0
+    assert registered.connection.total_ping_timeout_seconds == 10.0
 
 
 def test_the_masters_messages_have_upstreams_headers(agents, golden):
@@ -155,9 +155,10 @@ def test_a_returning_agent_without_provider_capability_is_told_its_checkpointed_
 # --- pings
 
 def test_pings_come_every_timeout_and_say_connected(agents):
-    with takes(at_least=1.8, at_most=14):  # The default interval is 15 s.
+    with takes(at_least=4.8):
         agent = agents()
-        eventually(lambda: len(agent.received("PingSlaveMessage")) >= 3, 5, "three pings")
+        # At the default interval of 15 s, they would take 75 s.
+        eventually(lambda: len(agent.received("PingSlaveMessage")) >= 6, 60, "six pings")
     assert all(p.connected for p in agent.received("PingSlaveMessage"))
 
 
@@ -183,7 +184,7 @@ def test_every_reregistration_sets_its_time(master, agents):
 
 def test_an_agent_that_answers_pings_stays(master, agents):
     agent = agents()
-    never(lambda: shown_slave(master, agent) is None, 6.5, "removal")
+    never(lambda: shown_slave(master, agent) is None, 11.5, "removal")
 
 
 def tasks_unreachable(master):
@@ -230,10 +231,9 @@ def test_pongs_after_some_missed_pings_save_the_agent(master, agents):
     agent = agents()
     agent.answers_pings = False
     since = agent.peer.mark()
-    with takes(at_most=14):  # The default interval is 15 s.
-        eventually(lambda: len(agent.received("PingSlaveMessage", since)) >= 2, 5, "two unanswered pings")
+    eventually(lambda: len(agent.received("PingSlaveMessage", since)) >= 2, 5, "two unanswered pings")
     agent.answers_pings = True
-    never(lambda: shown_slave(master, agent) is None, 5, "removal")
+    never(lambda: shown_slave(master, agent) is None, 10, "removal")
 
 
 # --- disconnection

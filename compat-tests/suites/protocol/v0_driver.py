@@ -234,7 +234,7 @@ def test_stop_with_failover_leaves_the_tasks_and_stop_without_ends_them(master, 
     driver.call("stop", failover=True)
     # SIGKILL could overtake a TEARDOWN that the driver wrongly sends.
     driver.process.stdin.close()
-    driver.process.wait(20)
+    driver.process.wait(60)
     eventually(lambda: not frameworks(master)[driver.framework_id]["connected"], what="disconnected")
     assert [t["id"] for t in frameworks(master)[driver.framework_id]["tasks"]] == ["t"]
     second = drivers(name="stops", failover_timeout=1000, id={"value": driver.framework_id}).start()

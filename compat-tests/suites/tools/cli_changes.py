@@ -12,7 +12,7 @@ from harness.election import elect, enter, path, zookeeper  # noqa: F401
 from harness.messages import scalar
 from harness.v1_tasks import dev, task
 from harness.waiting import eventually
-from harness.zookeeper import MASTERS
+from harness.zookeeper import MASTERS, delete_nodes
 
 pytestmark = [pytest.mark.basic, pytest.mark.needs("mesos")]
 MASTER_FLAGS = {"allocation_interval": "50ms"}
@@ -70,7 +70,7 @@ def test_agents_are_deactivated_reactivated_and_gone(mesos, agents):
 
 
 def test_unreachable_agents_are_reactivated(own_master, agents, tmp_path):
-    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=3)
+    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=10)
     mesos, rack = Mesos(tmp_path, master.address), [agents(of=master, hostname=name) for name in "abc"]
     ids = [agent.slave_id for agent in rack]
     mesos("agent drain a b c --yes --wait")
@@ -90,7 +90,7 @@ def test_unreachable_agents_are_reactivated(own_master, agents, tmp_path):
 
 
 def test_an_unreachable_agent_must_finish_its_drain_before_it_is_reactivated(own_master, agents, tmp_path):
-    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=3)
+    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=10)
     mesos, agent = Mesos(tmp_path, master.address), agents(of=master, pings=False)
     eventually(lambda: column(mesos.json("agent list --all"), "state") == ["unreachable"], 60)
     mesos("agent drain --yes", agent.slave_id)
@@ -211,6 +211,7 @@ def test_the_leader_is_found_and_followed(elect, zookeeper, path, agents, tmp_pa
     with mesos.running("events -f") as (_, said):
         said("agent before")
         leader.kill()
+        delete_nodes(zookeeper, path, leader)
         follower.wait_leads()
         eventually(lambda: http.get_json(follower.address, "/registrar(1)/registry"))
         agents(of=follower, hostname="after")

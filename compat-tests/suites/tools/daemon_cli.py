@@ -20,7 +20,7 @@ pytestmark = [
 DAEMONS = ["mesos-master", "mesos-agent"]
 
 
-def run(program, *arguments, timeout=10, **environment):
+def run(program, *arguments, timeout=60, **environment):
     if not (BIN_DIR / program).exists():
         pytest.skip(f"{program} is not in {BIN_DIR}")
     return subprocess.run([str(BIN_DIR / program), *map(str, arguments)], capture_output=True, text=True, timeout=timeout,

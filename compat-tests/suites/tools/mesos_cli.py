@@ -109,7 +109,7 @@ def test_a_shell_in_the_container_has_a_terminal_of_this_size(mesos, task):
         os.write(ours, b"stty size; echo $((40+2)).\n")
         assert b"33 77" in read_until(ours, b"42.")
         os.write(ours, b"exit 5\n")
-        assert shell.wait(20) == 5
+        assert shell.wait(60) == 5
     os.close(theirs)
     os.close(ours)
 
@@ -125,7 +125,7 @@ def test_a_terminal_is_connected_with_that_of_a_task_and_leaves_it_running(v1, m
         os.write(ours, b"one\n")
         read_until(ours, b"got one.")
         os.write(ours, b"\x10\x11")  # Ctrl-p Ctrl-q
-        assert attached.wait(20) == 0
+        assert attached.wait(60) == 0
     os.close(theirs)
     os.close(ours)
     assert "talks" in mesos("task", "list").stdout

@@ -77,7 +77,7 @@ def test_only_healthy_replicas_have_an_address_and_count_as_ready(
 
     # The master sends no event for this.
     near.status(shop.framework_id, "web-31200", "TASK_RUNNING", healthy=True)
-    window.see("18 of 20", 20)
+    window.see("18 of 20", 300)  # The page pauses 100 times as long as its last reading took.
 
 
 def test_the_state_of_a_job_says_how_it_ended(site):
