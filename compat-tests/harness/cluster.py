@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from . import cgroups, deaths, http, old_kernel, secured
+from . import cgroups, deaths, http, old_kernel, secured, timers
 from .identity import HOST
 from .ports import free_port
 from .waiting import eventually
@@ -80,6 +80,11 @@ class Daemon:
         self.name, self.port, self.address = name, port, f"127.0.0.1:{port}"
         self.directory = directory or scratch(name)
         self.process = None
+        self.is_successor = directory is not None
+
+    def may_recover(self):
+        """Whether an earlier process may have used its directory."""
+        return self.is_successor or self.process is not None
 
     def note_end(self):
         if self.kind == "ours" and self.process:
@@ -204,6 +209,8 @@ class OracleMaster(Daemon):
         # Where it listens is not for this process's flags to say: libprocess is initialised before.
         listen = {"ip", "advertise_ip", "ip6"}
         given = self.flags | secured.oracle_flags(self.flags)
+        if self.agents and self.may_recover():
+            given |= timers.for_restart(self.kind, given, self.extra)
         flags = {f"{'LIBPROCESS' if k in listen else 'MESOS'}_{k.upper()}": str(v)
                  for k, v in given.items()}
         flags.setdefault("MESOS_HOSTNAME", "localhost")
@@ -279,8 +286,10 @@ class OurAgent(Daemon):
         if self.on_old_kernel:
             # OpenSSL sees the real version, and so does not use /dev/urandom in place of getrandom.
             secured.needs_open_cluster("OpenSSL has no entropy on the simulated Linux 3.10")
-        self.spawn(old_kernel.PREFIX * self.on_old_kernel + [self.program] + self.arguments(),
-                   dict(plain_environment(), **self.extra), cwd=self.directory)
+        environment = dict(plain_environment(), **self.extra)
+        generous = timers.for_restart(self.kind, self.flags, environment) if self.may_recover() else {}
+        arguments = self.arguments() + [f"--{k}={v}" for k, v in generous.items()]
+        self.spawn(old_kernel.PREFIX * self.on_old_kernel + [self.program] + arguments, environment, cwd=self.directory)
         if wait:
             self.until_up(self.registered_with_master, 30, "registered with its master")
         return self

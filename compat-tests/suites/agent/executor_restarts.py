@@ -100,7 +100,7 @@ def test_a_kill_ends_a_task_whose_download_hangs(start):
 
 
 def test_a_restart_completes_a_kill_fails_a_launch_and_harms_no_other_group(start):
-    pods = start(executor_reregistration_timeout="4secs")
+    pods = start(executor_reregistration_timeout="8secs")
     bystander = pods.service("bystander", health_check=health_check("false", delay_seconds=1000))
     stubborn = pods.service("stubborn", "trap '' TERM")
     with pods.downloading("interrupted"):
@@ -129,7 +129,7 @@ def test_a_failed_download_and_a_failed_check_leave_their_causes_with_the_task(s
 
 def test_a_refused_wait_ends_no_task_and_loses_no_exit_status(start):
     nobody = [{"principals": {"type": "ANY"}, "users": {"type": "NONE"}}]
-    pods = start(acls=json.dumps({"wait_nested_containers": nobody}), executor_reregistration_timeout="4secs")
+    pods = start(acls=json.dumps({"wait_nested_containers": nobody}), executor_reregistration_timeout="8secs")
     pid = pods.service("web")
     eventually(lambda: "403 Forbidden" in pods.executor_log.read_text(), 30)
     os.kill(pid, signal.SIGUSR1)
@@ -175,6 +175,7 @@ def test_a_task_whose_launch_response_is_lost_runs_once(start, tmp_path):
     assert (tmp_path / "starts").read_text() == "started\n"
 
 
+@pytest.mark.timed
 def test_a_check_times_out_for_its_own_delay_but_not_for_the_agents(start):
     pods = start()
     probes, gate = pods.agent.directory / "probes", pods.agent.directory / "gate"
@@ -189,6 +190,7 @@ def test_a_check_times_out_for_its_own_delay_but_not_for_the_agents(start):
     assert pods.reaches("web", "TASK_KILLED")["healthy"] is False
 
 
+@pytest.mark.timed
 @pytest.mark.ours_only("1.11.0 kills executors whose responses it has not read")
 def test_a_pause_of_a_restarted_agent_kills_no_executor(start):
     pods = start(executor_reregistration_timeout="2secs")

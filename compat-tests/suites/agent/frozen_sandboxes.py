@@ -145,6 +145,7 @@ def test_a_check_that_waits_for_the_disk_holds_up_no_end(site, kind):
         site.batch.finish(["t"])
 
 
+@pytest.mark.timed
 @NEEDS_MOUNTS
 @pytest.mark.parametrize("kind", ["command", "group", pytest.param("docker", marks=NEEDS_DOCKER)])
 def test_a_health_check_that_cannot_print_ends_no_task(site, kind):

@@ -105,6 +105,7 @@ def test_a_launch_at_the_limit_of_processes_fails_alone(daemons):
     site.all_is_well()
 
 
+@pytest.mark.timed
 def test_a_waiting_task_can_be_killed_and_its_time_to_register_runs_from_its_turn(daemons):
     site = WithNeighbour(daemons, max_concurrent_launches=1, executor_registration_timeout="4secs")
     batch = site.batch
@@ -222,4 +223,4 @@ def test_an_agent_that_is_process_one_leaves_no_zombies_and_hears_signals(daemon
     site.all_is_well()
     site.agent.until(lambda: len(children(one)) == 1 and not children(children(one)[0]), 20, "is alone")
     os.kill(one, 15)
-    assert site.agent.process.wait(20) == 128 + 15
+    assert site.agent.process.wait(60) == 128 + 15

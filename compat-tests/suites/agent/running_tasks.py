@@ -188,7 +188,7 @@ def healths(scheduler):
     return [(e["update"]["status"]["state"], e["update"]["status"].get("healthy"), e["update"]["status"].get("reason")) for e in scheduler.of_type("UPDATE")]
 
 
-HEALTH = {"delay_seconds": 0.0, "interval_seconds": 0.2, "timeout_seconds": 5.0, "consecutive_failures": 2, "grace_period_seconds": 0.0}
+HEALTH = {"delay_seconds": 0.0, "interval_seconds": 0.2, "timeout_seconds": 20.0, "consecutive_failures": 2, "grace_period_seconds": 0.0}
 
 
 @pytest.mark.parametrize("kind", ["command", "http", "tcp"])

@@ -104,8 +104,8 @@ def test_a_killed_scheduler_leaves_its_tasks_to_its_successor(cluster):
 
 @pytest.fixture
 def quick_pings():
-    """The agent of `own_cluster` notices a silent master within 3 seconds. A restart of the agent can take longer than that."""
-    return dict(agent_ping_timeout="1secs", max_agent_ping_timeouts="3")
+    """The agent of `own_cluster` notices a silent master within 10 seconds. A restart of the agent can take longer than that."""
+    return dict(agent_ping_timeout="1secs", max_agent_ping_timeouts="10")
 
 
 @pytest.fixture

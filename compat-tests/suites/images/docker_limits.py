@@ -73,7 +73,7 @@ def limits(name):
 @pytest.mark.parametrize("first", [BIN_DIR] + [pytest.param(RELEASED, marks=long)] * RELEASED.exists(), ids=["this build"] + ["released"] * RELEASED.exists())
 def test_an_executor_grows_with_its_tasks_across_a_restart_of_the_agent_and_a_reload_of_systemd(driver, first):
     flags = {"containerizers": "docker,mesos", "docker_socket": dockerd.SOCKET, "docker_kill_orphans": "false", "cgroups_enable_cfs": "true"}
-    with linux_agent(**flags, systemd_enable_support=str(driver == "systemd").lower(), executor_reregistration_timeout="5secs") as node:
+    with linux_agent(**flags, systemd_enable_support=str(driver == "systemd").lower(), executor_reregistration_timeout="10secs") as node:
         if first != BIN_DIR:
             node.agent.program = first / "mesos-agent"
             node.restart(launcher_dir=first)

@@ -156,6 +156,7 @@ def test_a_pull_that_waits_for_a_retry_says_so_and_holds_no_slot(site, registry,
     assert expected in site.batch.statuses[task][-1]["message"]
 
 
+@pytest.mark.timed
 def test_a_timeouts_status_has_the_last_error_and_a_relaunch_respects_retry_after(registry, tmp_path):
     registry.script = lambda _: refusal(429, "rate limit reached", ("Retry-After", "120"))
     with linux_agent(None, docker_store_dir=tmp_path, executor_registration_timeout="1secs", **FLAGS) as site:

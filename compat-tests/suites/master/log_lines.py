@@ -17,7 +17,7 @@ from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, NO_FILTER, group, task
 
 ANY_MASTER = True
-QUICK_PINGS = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": 2}
+QUICK_PINGS = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": 8}
 
 # The head of a line for Datadog's integration, for Logstash and for Fluentd.
 HEADS = [

@@ -220,6 +220,7 @@ def test_connections_that_announce_large_messages_and_stall_do_not_block_small_o
 # The master's own delays
 
 
+@pytest.mark.timed
 @timers_first
 def test_a_pong_that_was_sent_in_time_counts_although_the_master_was_stopped(own_master, closing):
     master = own_master(agent_ping_timeout=f"{TIMEOUT}secs", max_agent_ping_timeouts=1)

@@ -24,6 +24,7 @@ def pings(agent):
     return len(agent.peer.matching("PingSlaveMessage"))
 
 
+@pytest.mark.timed
 def test_pings_heartbeats_and_reads_continue_and_no_agent_is_lost(own_master):
     master = own_master(agent_ping_timeout="2secs", max_agent_ping_timeouts=4)
     with contextlib.ExitStack() as stack:
@@ -56,6 +57,7 @@ def test_an_agent_that_died_meanwhile_is_detected_afterwards(own_master):
         eventually(lambda: metrics(master.address)["master/slaves_unreachable"] == 1, PATIENCE, "the agent is unreachable", interval=0.5)
 
 
+@pytest.mark.timed
 def test_a_stuck_leader_exits_and_another_takes_over(elect):  # noqa: F811
     leader, follower = elect(2, max_stall_time="5secs", on_lost_leadership="recontend")
     with stuck(leader):

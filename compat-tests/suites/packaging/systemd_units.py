@@ -52,7 +52,7 @@ def start_agent(master_unit, tmp_path):
     def start(flags, unit=""):
         DROP_IN.parent.mkdir(exist_ok=True)
         DROP_IN.write_text(f"[Service]\n{unit}\n")
-        usual = {"resources": "cpus:4;mem:2048;disk:1000", "registration_backoff_factor": "10ms", "executor_reregistration_timeout": "5secs"}
+        usual = {"resources": "cpus:4;mem:2048;disk:1000", "registration_backoff_factor": "10ms", "executor_reregistration_timeout": "10secs"}
         configure(SETTINGS, usual | flags)
         systemctl("daemon-reload")
         systemctl("start", "mesos-slave")

@@ -136,6 +136,7 @@ def test_a_task_survives_the_end_of_its_relay_without_a_restart(site, flags):
     site.assert_survived(["task"])
 
 
+@pytest.mark.timed
 @pytest.mark.ours_only("1.11.0 leaves the task in TASK_STAGING")
 def test_a_task_fails_if_the_agent_refuses_its_executors_certificate(site):
     # The executor can register with this certificate, but the agent cannot connect to it.
@@ -262,6 +263,7 @@ def restart_with_3_busy_tasks(site, cgroups_root, http, tasks, restarts, **flags
     site.assert_survived(idle + busy)
 
 
+@pytest.mark.timed
 @long
 @our_executors
 @both_apis

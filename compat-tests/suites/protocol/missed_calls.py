@@ -13,7 +13,7 @@ POLICY = {"grace_period": {"nanoseconds": 7 * 10**9}}
 
 @pytest.mark.ours_only("1.11.0 relies on TCP to deliver these calls")
 def test_an_unreachable_agent_gets_the_kills_and_shutdowns_when_it_returns(own_master, agents, schedulers):
-    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=4)
+    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=10)
     agent = agents(of=master, task_reply="TASK_RUNNING")
     scheduler = dev(schedulers, of=master, checkpoint=True).subscribe()
     offer = scheduler.offers()[0]

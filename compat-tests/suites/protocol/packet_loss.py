@@ -168,6 +168,7 @@ def test_connections_to_and_from_the_last_release_are_replaced(start, released):
     cluster.check_service()
 
 
+@pytest.mark.timed
 def test_a_launch_that_is_stuck_when_its_agent_becomes_unreachable_never_arrives(start):
     cluster = start(**IMPATIENT)
     cluster.offer()

@@ -278,6 +278,7 @@ def facts(side):
     return dict(state, ids={name: agent.slave_id for name, agent in side.agents.items()})
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_life_of_a_cluster_is_the_same_for_everybody(both, seed):
     life, played = Life(random.Random(seed)), []

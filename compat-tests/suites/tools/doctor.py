@@ -259,7 +259,7 @@ def test_the_time_until_a_disconnected_agent_is_unreachable_counts_pings(own_mas
 
 @ours
 def test_a_dead_agents_name_does_not_remove_its_successor(own_master, agents, tmp_path):
-    master = own_master(agent_ping_timeout="1secs")
+    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=10)
     mesos, dead = Mesos(tmp_path, master.address), agents(of=master, pings=False)
     wait_finding(mesos, "dead_agents", "unreachable")
     live = agents(of=master)

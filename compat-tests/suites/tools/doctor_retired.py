@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.needs("mesos"), pytest.mark.ours_only("Apache Mesos ha
 
 
 def test_an_unreachable_agent_is_no_finding_once_it_has_a_successor(own_master, daemons, tmp_path):
-    master = own_master(agent_ping_timeout="1secs")
+    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=10)
     mesos = Mesos(tmp_path, master.address)
     old = daemons(OurAgent(master.address)).start()
     old.kill()

@@ -133,6 +133,7 @@ def test_only_one_of_several_simultaneous_starts_launches(cluster_with):
     assert len(list(service.directory.glob("web.*"))) == 3
 
 
+@pytest.mark.timed
 @long
 def test_a_partition_and_a_lost_agent_end_with_three_replicas(cluster_with, tmp_path):
     service, nodes = cluster_with(3, **QUICK_PINGS)

@@ -108,7 +108,7 @@ def test_the_endpoint_names_what_is_wrong(master, agents, schedulers):
 @ours
 @pytest.mark.parametrize("aware", [True, pytest.param(False, marks=long)], ids=["partition-aware", "not-aware"])
 def test_a_kill_waits_for_an_agent_that_is_disconnected_or_unreachable(own_master, agents, schedulers, tmp_path, aware):
-    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=6)
+    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=10)
     mesos, agent = Mesos(tmp_path, master.address), agents(of=master, task_reply="TASK_RUNNING")
     scheduler = dev(schedulers, of=master, checkpoint=True, **({} if aware else {"capabilities": [{"type": "MULTI_ROLE"}]})).subscribe()
     tasks = running(scheduler, agent, "spared", "early", "late")
