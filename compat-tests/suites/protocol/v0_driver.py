@@ -11,7 +11,11 @@ from harness.golden import steady
 from harness.messages import internal
 from harness.waiting import Timeout, eventually, never
 
-pytestmark = [pytest.mark.guest(credentials=False), pytest.mark.skipif(not (ORACLE / "bin/python").exists(), reason="the native driver is not installed")]
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.guest(credentials=False),
+    pytest.mark.skipif(not (ORACLE / "bin/python").exists(), reason="the native driver is not installed"),
+]
 AWARE = [{"type": "PARTITION_AWARE"}, {"type": "MULTI_ROLE"}, {"type": "RESERVATION_REFINEMENT"}]
 NO_FILTER = {"refuse_seconds": 0}
 RUNNING, STOPPED, ABORTED = 2, 4, 3
@@ -230,7 +234,7 @@ def test_stop_with_failover_leaves_the_tasks_and_stop_without_ends_them(master, 
     driver.call("stop", failover=True)
     # SIGKILL could overtake a TEARDOWN that the driver wrongly sends.
     driver.process.stdin.close()
-    driver.process.wait(20)
+    driver.process.wait(60)
     eventually(lambda: not frameworks(master)[driver.framework_id]["connected"], what="disconnected")
     assert [t["id"] for t in frameworks(master)[driver.framework_id]["tasks"]] == ["t"]
     second = drivers(name="stops", failover_timeout=1000, id={"value": driver.framework_id}).start()

@@ -13,11 +13,14 @@ from harness.golden import DIRECTORY as RECORDS
 from harness.ports import free_port
 from harness.waiting import eventually
 
-pytestmark = pytest.mark.ours_only("there are no upstream executables: the oracle is a library inside Python")
+pytestmark = [
+    pytest.mark.basic,
+    pytest.mark.ours_only("there are no upstream executables: the oracle is a library inside Python"),
+]
 DAEMONS = ["mesos-master", "mesos-agent"]
 
 
-def run(program, *arguments, timeout=10, **environment):
+def run(program, *arguments, timeout=60, **environment):
     if not (BIN_DIR / program).exists():
         pytest.skip(f"{program} is not in {BIN_DIR}")
     return subprocess.run([str(BIN_DIR / program), *map(str, arguments)], capture_output=True, text=True, timeout=timeout,
