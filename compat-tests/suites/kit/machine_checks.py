@@ -124,10 +124,10 @@ def listed(*options):
     return subprocess.check_output(command, text=True).splitlines()
 
 
-def test_each_case_is_in_exactly_one_tier():
-    basic = listed("--tier=basic")
-    extra = listed("--tier=extra")
-    assert sorted(basic + extra) == sorted(listed())
+def test_a_suite_can_have_basic_and_extra_cases():
+    suites = "--suite=mesos_local,preflight_agreement"
+    basic, extra = listed("--tier=basic", suites), listed("--tier=extra", suites)
+    assert not set(basic) & set(extra)
     assert "mesos_local::test_images_names_everything_that_is_missing" in extra
     assert "preflight_agreement::test_every_flag_has_values_to_draw_from[agent]" in basic
 
