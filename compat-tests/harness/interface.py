@@ -1,6 +1,6 @@
 """Lists the names that users' scripts depend on: programs, flags, CLI commands, routes and metrics.
 
-To record a release, run this in compat-tests:
+To record a release, delete the previous list, and run this in compat-tests:
 
     MESOS_BIN_DIR=PROGRAMS ../.cache/compat-venv/bin/python -m harness.interface >golden/released/COMMIT.txt
 """

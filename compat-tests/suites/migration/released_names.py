@@ -1,4 +1,8 @@
-"""Every command, flag, route and metric of a release still exists. harness/interface.py records the lists."""
+"""Every command, flag, route and metric of the previous release still exists.
+
+harness/interface.py records the list. To remove a name on purpose, delete its line there, and add
+an upgrade step to the changelog.
+"""
 
 import pytest
 
@@ -14,7 +18,7 @@ def current():
 
 @pytest.mark.parametrize("kind", ["command", "flag", "route", "metric", "prometheus"])
 def test_no_released_name_has_disappeared(current, kind):
-    lines = [line for path in (golden.DIRECTORY / "released").glob("*.txt") for line in path.read_text().splitlines()]
-    released = {line for line in lines if line.startswith(f"{kind} ")}
+    (recorded,) = (golden.DIRECTORY / "released").glob("*.txt")
+    released = {line for line in recorded.read_text().splitlines() if line.startswith(f"{kind} ")}
     assert released
     assert sorted(released - current) == []
