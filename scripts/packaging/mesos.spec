@@ -23,16 +23,16 @@ Provides: aventer-mesos = %{version}
 %define list_settings find %{settings_paths} -depth -print 2>/dev/null
 %define save_settings if [ -d %{settings} ]; then rm -rf %{settings}/*; %{list_settings} >%{settings}/list; cp -a --parents -t %{settings} %{settings_paths} 2>/dev/null || true; fi
 %define restore_settings if [ -f %{settings}/list ]; then %{list_settings} | grep -vxFf %{settings}/list | xargs -r -d '\\n' rm -d; (cd %{settings} && [ ! -d etc ] || cp -an etc/. /etc) || true; fi
-# Releases 0.9.0 and 0.10.0 wrote it, and read it after a rollback.
+# Release 0.10.0 writes it, and reads it after a rollback.
 %define closed_proxy /usr/share/mesos-closed-agent-proxy
 # Apache's own RPM ships settings for mesos-slave, but never reads them. This file tells mesos-init-wrapper to do the same.
 %define unread /usr/share/mesos-replaced-apache-rpm
 %define quorum /etc/mesos-master/quorum
 # rpm brings back a setting that the operator has deleted, and the file then overrides a variable such as MESOS_WORK_DIR.
-# `missingok` prevents that for this package. Earlier packages lack it, so for a rollback this file lists the deleted settings.
+# `missingok` prevents that for this package. Apache's packages lack it, so for a rollback this file lists the deleted settings.
 # Its name has the version, because a later package's list would include the settings that it adds.
 %define deleted /run/mesos-deleted-settings-%{version}
-# Running executors of releases up to 0.6.0 start it for each connection, also after a rollback.
+# Running executors of releases up to 0.6.0 start it for each connection, also after a rollback to Apache Mesos.
 %define relay /usr/libexec/mesos/mesos-tls-relay
 # Each Python 3 release has its own directory.
 %define add_to_python3 for site in /usr/lib/python3.*/site-packages; do [ ! -d $site ] || cp -p /usr/share/mesos/python/zz-mesos.pth $site; done

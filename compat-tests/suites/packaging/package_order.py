@@ -5,14 +5,11 @@ import subprocess
 
 import pytest
 
-from suites.packaging.support.package_managers import BUILD, REQUIREMENTS
+from suites.migration.support.switches import MACHINE_SH
+from suites.packaging.support.package_managers import BUILD, ONLY_UPGRADE, REQUIREMENTS
 from suites.packaging.support.package_managers import packages, run  # noqa: F401
 
 pytestmark = [pytest.mark.ours_only("the package is ours"), *REQUIREMENTS]
-ONLY_UPGRADE = {
-    "deb": "dpkg --refuse-downgrade --force-depends --force-unsafe-io --no-triggers -i ours.deb",
-    "rpm": "rpm -U --nodeps ours.rpm",
-}
 
 
 @pytest.mark.parametrize("kind", ["deb", "rpm"])
@@ -29,13 +26,32 @@ cmp /usr/libexec/mesos/mesos-executor /bin/true
 """)
 
 
+@pytest.mark.parametrize("kind", ["deb", "rpm"])
+def test_the_playbook_refuses_only_our_packages_before_0_10(run, kind):  # noqa: F811
+    run(kind, f"""{BUILD}
+is_refused() {{
+  rm -rf other other.{kind}
+  build other $1 /usr/libexec/mesos/mesos-executor
+  # No step is named, so nothing but the package is examined.
+  DAEMON=agent PACKAGE=$PWD/other.{kind} sh {MACHINE_SH} none 2>said && return 1
+  grep 'is older than 0.10.0' said || exit 1
+}}
+for version in 1.11.0+rust20261201 1.11.0+rustv0.5.0+20270101 1.11.0+rustv0.9.1+20280101; do
+  is_refused $version
+done
+for version in 1.11.0 1.11.0_0.9.0.el9 1.11.0+rustv0.10.0+20270104; do
+  [ {kind} = rpm ] || version=$(echo $version | tr _ -)
+  if is_refused $version; then exit 1; fi
+done
+""")
+
+
 def test_file_names_have_no_epoch(packages):  # noqa: F811
     assert len(list(packages.glob("mesos[-_]1.11.0+rustv*"))) == 2
 
 
 def test_release_0_10_is_newer_than_0_9_whatever_the_dates():
     ascending = [
-        "1:1.11.0+rust20261201",
         "1:1.11.0+rustv0.9.0+20270103",
         "1:1.11.0+rustv0.9.1+20280101",
         "1:1.11.0+rustv0.10.0+20270104",

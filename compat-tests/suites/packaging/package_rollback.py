@@ -229,7 +229,7 @@ def test_a_rollback_removes_the_services_unit_after_the_warning_of_preflight(boo
     node = boot("ubuntu")
     node.by_hand("ours")
 
-    def warnings(option="--rollback-to=0.9"):
+    def warnings(option="--rollback-to=1.11"):
         flags = "master --registry=in_memory --ip=127.0.0.1"
         found = json.loads(node.run(f"{PREFLIGHT} -o json {option} {flags}"))
         return [text for text in found["warnings"] if "mesos-services" in text]
@@ -238,11 +238,9 @@ def test_a_rollback_removes_the_services_unit_after_the_warning_of_preflight(boo
 
     node.run("systemctl enable mesos-services")
     (warning,) = warnings()
-    assert "Mesos in Rust 0.9 has neither" in warning and "nothing replaces them" in warning
-    assert len(warnings("--rollback-to=1.11")) == 1
+    assert "1.11 has neither" in warning and "nothing replaces them" in warning
     assert warnings("") == []
-    if (release := (REPOSITORY / "RELEASE").read_text().strip()) != "0.9.0":
-        assert warnings(f"--rollback-to={release}") == []
+    assert warnings("--rollback-to=0.10") == []
 
     node.run("systemctl disable mesos-services; systemctl start mesos-services")
     assert warnings() == [warning]

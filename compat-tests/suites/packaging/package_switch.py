@@ -8,7 +8,8 @@ import pytest
 from harness import apache_packages
 from harness.apache_packages import PACKAGINGS
 from harness.cluster import REPOSITORY
-from suites.packaging.support.package_managers import REQUIREMENTS, packages, run  # noqa: F401
+from suites.packaging.support.package_managers import APACHE, ONLY_UPGRADE, REQUIREMENTS
+from suites.packaging.support.package_managers import packages, run  # noqa: F401
 
 pytestmark = [pytest.mark.ours_only("the package is ours"), *REQUIREMENTS]
 both_formats = pytest.mark.parametrize("kind", ["deb", "rpm"])
@@ -101,6 +102,40 @@ quorum_is 3
     on_machine(kind, script)
 
 
+@both_formats
+def test_an_upgrade_from_the_previous_release_keeps_apaches_library(on_machine, kind):
+    script = f"""{APACHE}
+add apache
+add released
+{ONLY_UPGRADE[kind]}
+grep -qx '# apache' /usr/lib/libmesos-1.11.0.so
+test -x /usr/sbin/mesos-agent -a -e /usr/lib/libmesos.so -a -e /usr/local/lib/libmesos.so
+"""
+    on_machine(kind, script)
+
+
+@pytest.mark.parametrize("kind, other", [("deb", "debian"), ("rpm", "centos")])
+def test_either_release_takes_back_the_relay_that_the_other_has_left(on_machine, kind, other):
+    script = f"""
+relay=/usr/libexec/mesos/mesos-tls-relay
+runs_relay() {{ LIBPROCESS_SSL_ENABLED=1 $relay accept 2>&1 | grep 'SSL requires key'; }}
+owns_relay() {{
+  test "$(echo $relay*)" = $relay
+  test -z "$(dpkg-divert --list '*mesos-tls-relay*')"
+  runs_relay
+}}
+for package in released ours released; do add $package; owns_relay; done
+for package in ours released; do
+  add {other}
+  runs_relay
+  echo stale >$relay
+  add $package
+  owns_relay
+done
+"""
+    on_machine(kind, script)
+
+
 def test_a_switch_from_apaches_rpm_keeps_the_settings_that_its_agent_had(on_machine):
     script = """
 has_its_settings() {
@@ -135,7 +170,7 @@ agent_has 'argument --work_dir=/var/lib/mesos'
 
 
 @pytest.mark.parametrize("kind, other", [("deb", "ubuntu"), ("rpm", "centos")])
-def test_the_proxy_that_an_earlier_release_closed_is_closed_after_a_rollback(
+def test_the_proxy_that_the_previous_release_closed_is_closed_after_a_rollback(
     on_machine, kind, other
 ):
     script = f"""

@@ -17,6 +17,28 @@ TOOLS = {
     "deb": "add() { dpkg --force-depends --force-confold --force-unsafe-io --no-triggers -i $1.deb; }; remove() { dpkg --no-triggers -r mesos; }",
     "rpm": "add() { rpm -U --nodeps --oldpackage --replacepkgs $1.rpm; }; remove() { rpm -e mesos; }",
 }
+ONLY_UPGRADE = {
+    "deb": "dpkg --refuse-downgrade --force-depends --force-confold --force-unsafe-io --no-triggers -i ours.deb",
+    "rpm": "rpm -U --nodeps ours.rpm",
+}
+SITE = "/usr/lib/python2.7/site-packages"
+#: Builds apache.deb and apache.rpm with the layout of Mesosphere's packages.
+APACHE = f"""
+for file in /usr/lib/libmesos-1.11.0.so {SITE}/mesos/__init__.py {SITE}/google/protobuf/__init__.py /usr/include/mesos/scheduler.hpp; do
+  echo '# apache' | install -D -m 644 /dev/stdin tree$file
+done
+mkdir -p tree/usr/local/lib tree/DEBIAN
+install -D /dev/null tree/usr/include/mesos/agent/agent.proto
+ln -s agent tree/usr/include/mesos/slave
+ln -s libmesos-1.11.0.so tree/usr/lib/libmesos.so
+ln -s ../../lib/libmesos.so ../../lib/libmesos-1.11.0.so tree/usr/local/lib
+control() {{ printf '%s\\n' 'Version: 1.11.0-2' 'Architecture: all' 'Maintainer: none <none@localhost>' 'Description: none' "$@"; }}
+control 'Package: mesos' >tree/DEBIAN/control
+dpkg-deb -Znone --build tree apache.deb
+printf '%s\\n' 'Name: mesos' 'Version: 1.11.0' 'Release: 2' 'Summary: none' 'License: none' %description %install \\
+  "cp -a $PWD/tree/usr %{{buildroot}}" %files $(cd tree; find usr ! -type d -printf '/%p ') >apache.spec
+rpmbuild --quiet -bb -D "_rpmdir $PWD" -D '_rpmfilename apache.rpm' -D '__os_install_post %{{nil}}' apache.spec
+"""
 #: A shell function that makes another package named mesos, with one file.
 BUILD = r"""
 build() { # name, version, file

@@ -46,10 +46,6 @@ case $PACKAGE in
     installed_version() { dpkg-query --show --showformat='${Status} ${Version}\n' "$name" 2>/dev/null | sed -n 's/.* ok installed //p'; }
     unpack() { dpkg-deb --fsys-tarfile "$PACKAGE" | tar -xO "./usr/bin/$1"; }
     install_package() {
-      # yum refuses this by itself.
-      if [ "$DIRECTION" = migrate ] && hides_mounts && dpkg --compare-versions "$version" lt "$(installed_version)"; then
-        fail "This is a rollback: use rollback.yml, which checks that it hides no volumes"
-      fi
       # apt would remove clusterd's package first, and its daemons would lack their helpers meanwhile.
       if dpkg-query --show --showformat='${Status}' aventer-mesos 2>/dev/null | grep -q ' ok installed'; then
         dpkg ${1:+--no-act} --force-confold --install "$PACKAGE"
@@ -87,6 +83,11 @@ case $PACKAGE in
       if [ "$DIRECTION" = rollback ] && rpm -q --quiet "$name"; then verb=downgrade; fi
       "$(command -v dnf || echo yum)" "$verb" -y "$PACKAGE" ${1:+--setopt=tsflags=test}
     } ;;
+esac
+
+# These releases can lose the data of running tasks, and a stopped daemon gets no mesos-preflight.
+case $version in
+  *+rust2* | *+rustv0.[1-9].*) fail "$name $version is older than 0.10.0: see /usr/share/doc/mesos/docs/guides/upgrade.md" ;;
 esac
 
 is_installed() { [ "$(installed_version)" = "$version" ]; }
@@ -144,15 +145,11 @@ is_finished() {
 release() {
   case $version in
     *+rustv*) echo "${version#*+rustv}" | cut -d . -f 1,2 ;;
-    *+rust2*) echo 0.2 ;;
     *)
       minor=${version#*1.} minor=${minor%%[!0-9]*}
       echo "1.$((minor > 11 ? 11 : minor))" ;;
   esac
 }
-
-# Our agents up to 0.5 hide the volumes of running tasks, unless the mounts exist that mesos-preflight demands.
-hides_mounts() { release | grep -qx '0[.][1-5]'; }
 
 is_apache() { release | grep -q '^1[.]'; }
 
@@ -213,9 +210,7 @@ fail_for_link() {
 # The master's package also replaces the agent, which may restart at any time.
 check_agent_beside_master() {
   if [ "$DIRECTION $DAEMON" != "rollback master" ] || [ -z "${AGENT_SERVICE:-}" ] || is_installed; then return; fi
-  if hides_mounts; then
-    found=$(DAEMON=agent SERVICE=$AGENT_SERVICE; find_stable_daemon; run_preflight '^$') || fail "$found"
-  elif is_apache; then
+  if is_apache; then
     found=$(DAEMON=agent SERVICE=$AGENT_SERVICE; find_stable_daemon; check_link) || fail "$found"
   fi
 }
@@ -224,10 +219,7 @@ check_agent_beside_master() {
 run_preflight() {
   if [ -z "$pid" ]; then
     [ "$DIRECTION" = rollback ] || is_installed || fail_with_log "$SERVICE is not running, so its flags cannot be checked"
-    if [ "$DIRECTION $DAEMON" = "rollback agent" ] && hides_mounts; then
-      # Its tasks may still run.
-      check_stopped_agent || fail "mesos-preflight does not let $SERVICE switch"
-    elif [ "$DIRECTION $DAEMON" = "rollback agent" ] && is_apache; then
+    if [ "$DIRECTION $DAEMON" = "rollback agent" ] && is_apache; then
       echo "$SERVICE is not running: only a link in its --work_dir can stop the rollback"
       check_link
     else
