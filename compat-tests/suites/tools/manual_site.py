@@ -1,7 +1,6 @@
-"""The manual's site in a browser: its search, its sidebar, its stubs, and its pages on a phone."""
+"""The manual's site in a browser: its search, its sidebar, and its pages on a phone."""
 
 import os
-import runpy
 import subprocess
 
 import pytest
@@ -126,16 +125,6 @@ def test_on_a_phone_no_remedy_is_off_the_screen(site, window):  # noqa: F811
         cut[page.name] = window.run(OFF_THE_SCREEN)
 
     assert {page: texts for page, texts in cut.items() if texts} == {}
-
-
-def test_a_released_path_that_has_moved_leads_to_its_content(site, window):  # noqa: F811
-    moved = runpy.run_path(str(REPOSITORY / "scripts/docs/released_paths.py"))["moved"]()
-    assert moved
-
-    for row in moved:
-        window.open(url(site, row.path))
-        target = url(site, row.page) + (f"#{row.anchor}" if row.anchor else "")
-        eventually(lambda target=target: window.run("return location.href") == target, what=target)
 
 
 def test_a_directory_with_other_files_is_not_emptied(tmp_path):

@@ -1,8 +1,6 @@
 """The text of the manual and of `--help`: links, wording and generated pages."""
 
 import re
-import runpy
-import shutil
 import subprocess
 import sys
 
@@ -21,7 +19,7 @@ GUIDES = [
     *sorted(REPOSITORY.glob("docs/guides/*.md")),
     *(REPOSITORY / f"docs/{name}.md" for name in ("migration", "operate/tls-and-acls")),
 ]
-RELEASED_PATHS = REPOSITORY / "scripts/docs/released_paths.py"
+RELEASED_PATHS = REPOSITORY / "scripts/docs/released-paths.txt"
 PROGRAMS = [
     "mesos", "mesos-master", "mesos-agent", "mesos-local", "mesos-execute", "mesos-log", "mesos-migrate", "mesos-preflight", "mesos-executor",
     "mesos-plugin", "mesos-default-executor", "mesos-docker-executor", "mesos-containerizer", "mesos-io-switchboard", "mesos-logrotate-logger",
@@ -50,16 +48,11 @@ USUAL_TERMS_IN_PAGES = {
     "release gate": "release tests",
     "standby masters?": "followers",
 }
-#: The pages that may name our earlier releases, and why.
+#: The pages that may name our releases before 0.10.0, and why.
 NAMES_EARLIER_RELEASES = {
-    "reference/earlier-releases.md": "has the steps for coming from them",
+    "guides/upgrade.md": "their executors can still run",
     "operate/hidden-volumes.md": "repairs what they left, at a path that they name",
-    "releasing.md": "tests against them",
-    "reference/flags.md": "says which release added each flag, for a rollback",
-    "known-faults.md": "their peers behave differently",
-    "differences.md": "their peers behave differently",
-    "frameworks/lost-tasks.md": "their peers behave differently",
-    "internals/links.md": "their peers behave differently",
+    "reference/flags.md": "their sandboxes can still exist",
 }
 
 
@@ -135,14 +128,15 @@ def test_the_readme_names_the_release():
 
 
 def released_paths():
-    return runpy.run_path(str(RELEASED_PATHS))["released"]()
+    """Each page, with the texts that its readers come for."""
+    lines = RELEASED_PATHS.read_text().splitlines()
+    rows = [line.split(" | ") for line in lines if line and not line.startswith("#")]
+    return {path: subjects for path, *subjects in rows}
 
 
 def test_pages_that_programs_and_scripts_name_exist():
     found = subprocess.check_output(["git", "grep", "-ohIE", r"\bdocs/[a-z/-]+\.md", "src", "scripts"], cwd=REPOSITORY, text=True)
-    # Doctor's JSON and the alerts keep the paths of their runbooks, even if those become stubs.
-    kept = {f"docs/{row.path}" for row in released_paths() if row.path.startswith("runbooks/")}
-    assert [name for name in set(found.split()) - kept if not (REPOSITORY / name).exists()] == []
+    assert [name for name in set(found.split()) if not (REPOSITORY / name).exists()] == []
 
 
 def test_the_table_of_released_paths_has_every_page_that_users_are_sent_to():
@@ -154,19 +148,13 @@ def test_the_table_of_released_paths_has_every_page_that_users_are_sent_to():
     runbooks = (REPOSITORY / "src/outcomes/src/runbooks.rs").read_text()
     named |= {f"runbooks/{name}.md" for name in re.findall(r'\("\w+", "([\w-]+)"\),', runbooks)}
     assert {"forks.md", "operate/fleet-playbook.md", "runbooks/volume-data.md"} <= named
-    assert named - {row.path for row in released_paths()} == set(), "add them to scripts/docs/released-paths.txt"
+    assert named - released_paths().keys() == set(), "add them to scripts/docs/released-paths.txt"
 
 
-def test_in_a_package_each_released_path_leads_to_its_subject(tmp_path):
-    docs = shutil.copytree(REPOSITORY / "docs", tmp_path / "docs")
-    subprocess.run([RELEASED_PATHS, docs], check=True)
-
-    for row in released_paths():
-        page = docs / row.path
-        if not (REPOSITORY / "docs" / row.path).exists():
-            ((page, anchor),) = links(page)
-            assert not anchor or anchor in anchors(page), row.path
-        assert [subject for subject in row.subjects if subject not in page.read_text()] == [], row.path
+def test_each_released_path_has_its_subjects():
+    for path, subjects in released_paths().items():
+        text = (REPOSITORY / "docs" / path).read_text()
+        assert [subject for subject in subjects if subject not in text] == [], path
 
 
 def expand_braces(path):
@@ -223,7 +211,7 @@ def test_other_pages_describe_only_the_current_release():
     texts = {str(page.relative_to(REPOSITORY / "docs")): page.read_text() for page in DOCS}
     named = {page: found for page, text in texts.items() if (found := earlier_releases(text))}
     others = {page: found for page, found in named.items() if page not in NAMES_EARLIER_RELEASES}
-    assert others == {}, "move this to docs/reference/earlier-releases.md"
+    assert others == {}, "the manual describes no release before 0.10.0"
 
 
 @pytest.mark.needs(*PROGRAMS)
