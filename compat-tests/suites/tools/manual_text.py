@@ -51,7 +51,6 @@ USUAL_TERMS_IN_PAGES = {
 #: The pages that may name our releases before 0.10.0, and why.
 NAMES_EARLIER_RELEASES = {
     "guides/upgrade.md": "their executors can still run",
-    "operate/hidden-volumes.md": "repairs what they left, at a path that they name",
     "reference/flags.md": "their sandboxes can still exist",
 }
 
