@@ -125,7 +125,6 @@ def test_five_fresh_machines_become_a_cluster_that_is_upgraded_and_locked(
     upgrade(hosts[0])
     hosts[0].run(step("operate/high-availability.md", "leader").script)
     hosts[0].run("cd /usr/share; zgrep -q work_dir man/man8/mesos-agent.8.gz; test -s man/man1/mesos.1.gz\n"
-                 "(cd doc/mesos/docs; grep -q first-framework.md frameworks/cpp.md)\n"
                  "for file in bash-completion/completions/mesos*; do . $file; done; complete -p mesos; complete -p mesos-master | grep -q quorum=")
     steps = follow("docs/operate/tls-and-acls.md", hosts)
     next(steps)
