@@ -79,7 +79,7 @@ fn values(text: &str) {
     }
     let _ = stout::flags::json::message::<DomainInfo>(text.as_bytes(), drop);
     let _ = stout::secrets::shown("zk", text);
-    let _ = stout::room::of_json(&stout::text::json_bytes(text.as_bytes()), usize::MAX);
+    let _ = stout::room::of_json(text.as_bytes(), usize::MAX);
     let _ = proto::descriptor::MessageDescriptor::of::<DomainInfo>().map(|known| stout::room::of_protobuf(known, text.as_bytes(), usize::MAX));
     let _ = stout::number::numify::<i64>(text);
     let _ = stout::number::numify::<u16>(text);

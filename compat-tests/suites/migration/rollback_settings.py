@@ -22,7 +22,6 @@ REFUSED = {
     "infinite attribute": ("MESOS_ATTRIBUTES", "zone:a;rack:inf"),
     "space": ("MESOS_GC_DELAY", "2days "),
     "carriage return": ("MESOS_STRICT", "true\r"),
-    "marked JSON": ("MESOS_ACLS", BOM + "{}"),
     "marked file": ("MESOS_ACLS", (BOM + "{}").encode()),
     "UTF-16": ("MESOS_CREDENTIAL", CREDENTIAL.encode("utf-16")),
     "duration in a file": ("MESOS_GC_DELAY", b"2days\n"),

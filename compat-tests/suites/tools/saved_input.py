@@ -23,7 +23,9 @@ Start = Callable[..., Any]
 def saved(path: Path, content: object, encoding: str = "utf-16") -> str:
     """A file as Windows writes it."""
     text = content if isinstance(content, str) else json.dumps(content, indent=1)
-    path.write_text(f"{text} \n", encoding=encoding, newline="\r\n")
+    # Python writes no mark for a byte order that is named.
+    mark = "\ufeff" if encoding == "utf-16-be" else ""
+    path.write_text(f"{mark}{text} \n", encoding=encoding, newline="\r\n")
     return f"file://{path}"
 
 
@@ -60,17 +62,48 @@ def test_a_task_runs_on_a_cluster_whose_files_were_saved_on_windows(daemons: Sta
     said = run("mesos", "agent", "list", MESOS_CLI_CONFIG=str(tmp_path / "cli"))
     assert agent.state()["id"] in said
     assert "did you mean 'principal'?" in said
-    for daemon in master, agent:
-        answer = http.request(daemon.address, "POST", "/api/v1", JSON, '{"type": "GET_HEALTH"}\r\n'.encode(encoding))
-        assert answer.json()["get_health"] == {"healthy": True}
+
+
+def test_a_request_body_is_not_decoded(pair: list[Any]) -> None:
+    for daemon in pair:
+        for encoding, status in {"utf-8": 200, "utf-8-sig": 400, "utf-16": 400}.items():
+            body = '{"type": "GET_HEALTH"}\r\n'.encode(encoding)
+            assert http.request(daemon.address, "POST", "/api/v1", JSON, body).status == status
+
+
+@pytest.mark.parametrize("flag", ["credential", "docker_config", "attributes"])
+@pytest.mark.parametrize(
+    ("encoding", "cause"),
+    [("latin-1", "line 2: a character is not in UTF-8"), ("utf-16-le", "line 1: a zero byte")],
+    ids=["latin-1", "utf-16 without a mark"],
+)
+def test_a_file_that_is_not_text_is_refused_with_the_cause(
+    tmp_path: Path, flag: str, encoding: str, cause: str
+) -> None:
+    file = saved(tmp_path / "f", '{"principal": "ops",\n"secret": "hunter2é"}', encoding)
+    said = run("mesos-agent", f"--work_dir={tmp_path}", "--master=127.0.0.1:1", f"--{flag}={file}")
+    assert cause in said
+    assert "Save the file as UTF-8" in said
+    assert "hunter2" not in said
+
+
+def test_a_mark_in_a_variable_is_named() -> None:
+    assert "starts with an invisible character" in run("mesos-master", MESOS_ACLS="\ufeff{}")
+
+
+def test_a_whitelist_with_a_comment_in_latin_1_still_counts(
+    own_master: Start, tmp_path: Path
+) -> None:
+    master = own_master(whitelist=saved(tmp_path / "hosts", "# café\nnode7", "latin-1"))
+    master.until(lambda: "line 1: a character is not in UTF-8" in master.log(), 20, "warns")
+    assert "Error reading whitelist file" not in master.log()
 
 
 def test_what_has_no_effect_in_a_file_is_named(own_master: Start, tmp_path: Path) -> None:
-    limits = saved(tmp_path / "limits", '{"limits": [],\n"limits": [{"principal": "é", "qsp": 1}]}', "latin-1")
+    limits = saved(tmp_path / "limits", '{"limits": [],\n"limits": [{"principal": "é", "qsp": 1}]}')
     master = own_master(rate_limits=limits)
     master.until(lambda: "Flag 'rate_limits': unknown key 'limits[0].qsp' is ignored; did you mean 'qps'?" in master.log(), 10, "warns")
     assert "line 2: key 'limits' is repeated" in master.log()
-    assert "line 2, column 27: a character is not in UTF-8" in master.log()
 
 
 def test_an_empty_file_and_old_line_ends_are_named(daemons: Start, tmp_path: Path) -> None:

@@ -127,7 +127,8 @@ mod tests {
 
     #[test]
     fn a_socket_of_an_earlier_agent_is_replaced_and_any_other_file_stays() {
-        let path = std::env::temp_dir().join(format!("mesos-socket-{}", std::process::id())).to_str().unwrap().to_owned();
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("socket").to_str().unwrap().to_owned();
         drop(create(path.clone()).unwrap());
         let socket = create(path.clone()).unwrap();
         assert_eq!(std::fs::metadata(&socket.path).unwrap().permissions().mode() & 0o777, 0o666);
@@ -135,6 +136,5 @@ mod tests {
         std::fs::write(&path, "kept").unwrap();
         assert_eq!(create(path.clone()).unwrap_err(), format!("Failed to bind domain socket to path {path}: Address already in use"));
         assert_eq!(std::fs::read(&path).unwrap(), b"kept");
-        std::fs::remove_file(path).unwrap();
     }
 }

@@ -49,8 +49,8 @@ mod tests {
 
     #[test]
     fn the_library_beside_the_program_comes_first() {
-        let root =
-            std::env::temp_dir().join(format!("agent-native-library-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let root = temporary.path().join("root");
         let install = |directory: &str| {
             std::fs::create_dir_all(root.join(directory)).unwrap();
             std::fs::write(root.join(directory).join(NAME), "").unwrap();
@@ -68,6 +68,5 @@ mod tests {
         assert_eq!(find(), Some(root.join("usr/lib").join(NAME)));
         install("opt/mesos/lib");
         assert_eq!(find(), Some(root.join("opt/mesos/lib").join(NAME)));
-        std::fs::remove_dir_all(root).unwrap();
     }
 }

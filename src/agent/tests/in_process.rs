@@ -1,7 +1,5 @@
 //! Whole agents inside this process, facing a master that is only a mailbox.
 
-use std::path::PathBuf;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use agent::flags::{AgentFlags, Host};
@@ -21,19 +19,15 @@ use proto::mesos::internal::{
 };
 use stout::flags::{Loaded, SecurePathOrValue};
 
-struct Place(PathBuf);
+struct Place(tempfile::TempDir);
 
 impl Place {
     fn new() -> Place {
-        static COUNTER: AtomicU32 = AtomicU32::new(0);
-        let number = COUNTER.fetch_add(1, Ordering::Relaxed);
-        let root = std::env::temp_dir().join(format!("mesos-agents-{}-{number}", std::process::id()));
-        std::fs::create_dir_all(&root).unwrap();
-        Place(root)
+        Place(tempfile::tempdir().unwrap())
     }
 
     fn flags(&self, name: &str, master: &Node) -> Loaded<AgentFlags> {
-        let path = |part: &str| self.0.join(name).join(part).to_str().unwrap().to_owned();
+        let path = |part: &str| self.0.path().join(name).join(part).to_str().unwrap().to_owned();
         let host = Host { temp_dir: path("tmp"), var_run_accessible: false, linux_launcher_available: false };
         let mut flags = AgentFlags::unset(&host);
         flags.address.ip = Some("127.0.0.1".to_owned());
@@ -50,12 +44,6 @@ impl Place {
         flags.registration.registration_backoff_factor = stout::Duration::from_millis(10);
         flags.executors.executor_reregistration_timeout = stout::Duration::from_millis(10);
         flags
-    }
-}
-
-impl Drop for Place {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 
@@ -158,7 +146,7 @@ async fn an_agent_that_comes_back_keeps_its_id() {
     wait_for_id(&running, "S7").await;
     // The port is part of what must not change.
     flags.address.port = running.node.address().port;
-    let latest = place.0.join("one/work/meta/slaves/latest");
+    let latest = place.0.path().join("one/work/meta/slaves/latest");
     let deadline = tokio::time::Instant::now() + Duration::from_secs(20);
     while latest.symlink_metadata().is_err() {
         assert!(tokio::time::Instant::now() < deadline, "the id was not stored");

@@ -373,7 +373,8 @@ mod tests {
 
     #[test]
     fn a_container_of_no_executor_is_not_asked_about_with_isolators_that_have_none_of_those() {
-        let runtime_dir = std::env::temp_dir().join(format!("mesos-isolator-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let runtime_dir = temporary.path().join("runtime_dir");
         let alone = paths::container(&runtime_dir, "alone");
         std::fs::create_dir_all(&alone).unwrap();
         std::fs::write(alone.join(paths::STANDALONE), "").unwrap();
@@ -382,6 +383,5 @@ mod tests {
         assert_eq!(names("executor"), ["posix/cpu", "environment_secret"]);
         assert_eq!(names("executor.inner"), ["environment_secret"]);
         assert_eq!(names("alone"), ["environment_secret"]);
-        std::fs::remove_dir_all(runtime_dir).unwrap();
     }
 }

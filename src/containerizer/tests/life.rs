@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use containerizer::cgroups::Settings;
@@ -33,20 +32,20 @@ echo fetched
 
 struct Place {
     root: PathBuf,
+    _directory: tempfile::TempDir,
 }
 
 impl Place {
     fn new() -> Place {
-        static COUNTER: AtomicU32 = AtomicU32::new(0);
-        let number = COUNTER.fetch_add(1, Ordering::Relaxed);
-        let root = std::env::temp_dir().join(format!("mesos-containers-{}-{number}", std::process::id()));
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path().to_owned();
         std::fs::create_dir_all(root.join("bin")).unwrap();
         for (name, script) in [("mesos-containerizer", HELPER), ("mesos-fetcher", FETCHER)] {
             let path = root.join("bin").join(name);
             std::fs::write(&path, script).unwrap();
             std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
         }
-        Place { root }
+        Place { root, _directory: directory }
     }
 
     fn containerizer(&self) -> (Containerizer, UnboundedReceiver<Notice>) {
@@ -124,12 +123,6 @@ impl Place {
 
     fn sandbox(&self, id: &str, name: &str) -> String {
         std::fs::read_to_string(self.root.join("sandboxes").join(id).join(name)).unwrap_or_default()
-    }
-}
-
-impl Drop for Place {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.root);
     }
 }
 

@@ -22,7 +22,7 @@ pub fn text_file(FilePath(path): &FilePath) -> Option<Extension> {
         .is_file()
         .then(|| std::fs::read(path))?
         .ok()?;
-    (!stout::text::is_plain(&bytes)).then(|| Extension::encoding(path))
+    stout::text::has_mark(&bytes).then(|| Extension::encoding(path))
 }
 
 /// For a directory of text files, of which Apache Mesos skips the unreadable ones.

@@ -270,7 +270,8 @@ mod tests {
 
     #[test]
     fn a_directory_may_be_empty_but_must_be_there() {
-        let directory = std::env::temp_dir().join(format!("daemon-modules-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let directory = temporary.path().join("directory");
         let text = directory.to_string_lossy().into_owned();
         assert_eq!(
             Named::read(None, Some(&text)).errors,
@@ -286,6 +287,5 @@ mod tests {
             errors[0].ends_with("line 2, column 3: JSON has no comments"),
             "{errors:?}"
         );
-        std::fs::remove_dir_all(&directory).unwrap();
     }
 }

@@ -29,4 +29,4 @@ pub use mounts::{Mount, Origin, clean_path, parse_mounts};
 pub use run::{Run, network::networks_of_status, variables::can_hide};
 pub use secrets::without_secrets;
 pub use session::{Session, configured_user};
-pub use version::lacks_containerd;
+pub use version::{PODMAN_HEADER, lacks_containerd, path_after_ping};

@@ -1,10 +1,20 @@
-//! The daemon's response to `GET /version`.
+//! What the daemon's responses to `GET /_ping` and `GET /version` say about its availability.
 
 use proto::json::{self, Value};
 
 use crate::container::{member, text};
 
-/// Whether the response shows that the daemon cannot reach containerd.
+/// Only Podman's responses have this header.
+pub const PODMAN_HEADER: &str = "libpod-api-version";
+
+/// The path to get after a response to `/_ping`, for [`lacks_containerd`]. Without one, the daemon
+/// is available. The status does not count: an error, such as a proxy's 403, shows no outage.
+pub fn path_after_ping(is_podman: bool) -> Option<&'static str> {
+    // Podman has no containerd, and its `/version` is expensive.
+    (!is_podman).then_some("/version")
+}
+
+/// Whether the response to `/version` shows that the daemon cannot reach containerd.
 ///
 /// Since 19.03, Docker lists `runc` and `docker-init`, and `containerd` if that responds. Older daemons list none of them.
 pub fn lacks_containerd(response: &[u8]) -> bool {

@@ -71,19 +71,19 @@ impl Ping {
         self.deadline
     }
 
-    /// Ends with the head of the response to `/_ping`. An error status, such as a proxy's 403, shows no outage.
+    /// Ends with the head of the response to `/_ping`.
     pub fn progress(&mut self, now: Instant, ready: &Ready) -> Result<Option<Head>, Outage> {
         let mut parts = Vec::new();
         let read = self.connection.progress(ready, &mut parts);
         for part in parts {
             match part {
-                // Podman has no containerd, and its `/version` is expensive.
-                Part::Head(head) if head.header("Libpod-Api-Version").is_some() => {
-                    return Ok(Some(head));
-                }
                 Part::Head(head) if self.head.is_none() => {
+                    let is_podman = head.header(docker::PODMAN_HEADER).is_some();
+                    let Some(path) = docker::path_after_ping(is_podman) else {
+                        return Ok(Some(head));
+                    };
                     self.head = Some(head);
-                    self.connection = get(&self.socket, "/version")?;
+                    self.connection = get(&self.socket, path)?;
                     return Ok(None);
                 }
                 Part::Body(bytes) if self.version.len() < MAX_BODY => self.version.extend(bytes),

@@ -26,25 +26,14 @@ impl UuidSource {
     /// The next one: 16 bytes, marked as version 4.
     pub fn next_uuid(&mut self) -> Bytes {
         self.count += 1;
-        let mut bytes = self.random.wrapping_add(u128::from(self.count)).to_be_bytes();
-        let [_, _, _, _, _, _, version, _, variant, ..] = &mut bytes;
-        *version = *version & 0x0f | 0x40;
-        *variant = *variant & 0x3f | 0x80;
-        Bytes::copy_from_slice(&bytes)
+        let bytes = self.random.wrapping_add(u128::from(self.count)).to_be_bytes();
+        Bytes::copy_from_slice(uuid::Builder::from_random_bytes(bytes).as_uuid().as_bytes())
     }
 }
 
 /// `01234567-89ab-...` for log lines; anything that is not 16 bytes long is shown as plain hexadecimal.
 pub(crate) fn show(uuid: &[u8]) -> String {
-    use std::fmt::Write as _;
-    let mut text = String::with_capacity(36);
-    for (index, byte) in uuid.iter().enumerate() {
-        if uuid.len() == 16 && matches!(index, 4 | 6 | 8 | 10) {
-            text.push('-');
-        }
-        let _ = write!(text, "{byte:02x}");
-    }
-    text
+    uuid::Uuid::from_slice(uuid).map_or_else(|_| hex::encode(uuid), |uuid| uuid.to_string())
 }
 
 #[cfg(test)]

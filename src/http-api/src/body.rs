@@ -76,17 +76,17 @@ pub(crate) fn json<M: Name, T>(
             DecodeError::UnknownType(M::full_name()).to_string(),
         )));
     };
-    let (text, mut share) = (stout::text::json_bytes(body), DECODING.share());
-    reserve(&mut share, text.len(), MOST)?;
-    let wire = match json::text_to_wire_without_tree(descriptor, &text) {
+    let mut share = DECODING.share();
+    reserve(&mut share, body.len(), MOST)?;
+    let wire = match json::text_to_wire_without_tree(descriptor, body) {
         Some(wire) => wire,
         None => {
             reserve(
                 &mut share,
-                room::of_json(&text, MOST_FOR_VALUES),
+                room::of_json(body, MOST_FOR_VALUES),
                 MOST_FOR_VALUES,
             )?;
-            match json::text_to_wire(descriptor, &text) {
+            match json::text_to_wire(descriptor, body) {
                 Ok(wire) => wire,
                 Err(error) => return Ok(Err(error)),
             }
@@ -99,10 +99,9 @@ pub(crate) fn json<M: Name, T>(
 /// The JSON that is sent to an endpoint outside of the v1 APIs. None needs more than a schedule for 100,000 machines does.
 pub fn parse_value(body: &[u8]) -> Result<Value, String> {
     const LIMIT: usize = 128 * MIB;
-    let text = stout::text::json_bytes(body);
     let mut share = DECODING.share();
-    reserve(&mut share, room::of_json(&text, LIMIT), LIMIT).map_err(|rejection| rejection.text)?;
-    json::parse_value(&text)
+    reserve(&mut share, room::of_json(body, LIMIT), LIMIT).map_err(|rejection| rejection.text)?;
+    json::parse_value(body)
 }
 
 #[cfg(test)]

@@ -83,11 +83,12 @@ impl Host for Inline {
 }
 
 /// A store in the temporary directory, with the layer `a`.
-struct Fixture(PathBuf, Arc<Layers>);
+struct Fixture(tempfile::TempDir, Arc<Layers>);
 
 impl Fixture {
-    fn new(name: &str) -> Fixture {
-        let path = std::env::temp_dir().join(format!("mesos-layers-{name}-{}", std::process::id()));
+    fn new() -> Fixture {
+        let root = tempfile::tempdir().unwrap();
+        let path = root.path().to_owned();
         fs::create_dir_all(path.join("layers/a/rootfs")).unwrap();
         fs::write(path.join("layers/a/json"), "{}").unwrap();
         let layers = Layers::new(
@@ -97,13 +98,13 @@ impl Fixture {
             Format::Plain,
             max_age(&path),
         );
-        Fixture(path, Arc::new(layers))
+        Fixture(root, Arc::new(layers))
     }
 
     async fn damaged_after_a_check(name: &str) -> Fixture {
         let store = Fixture::new(name);
         assert!(store.is_used_in(0).await);
-        fs::remove_file(store.0.join("layers/a/json")).unwrap();
+        fs::remove_file(store.0.path().join("layers/a/json")).unwrap();
         store
     }
 
@@ -115,12 +116,6 @@ impl Fixture {
             .await
             .unwrap()
             .is_none()
-    }
-}
-
-impl Drop for Fixture {
-    fn drop(&mut self) {
-        fs::remove_dir_all(&self.0).unwrap();
     }
 }
 
@@ -160,7 +155,8 @@ async fn a_check_that_began_after_a_launch_serves_it_despite_later_failures() {
 
 #[test]
 fn a_layer_is_evicted_only_without_pins() {
-    let Fixture(path, layers) = &Fixture::new("pins");
+    let Fixture(root, layers) = &Fixture::new();
+    let path = root.path();
     fs::create_dir(path.join("gc")).unwrap();
     let pin = layers.pins.get_or_default("a");
     layers.evict("a").unwrap();

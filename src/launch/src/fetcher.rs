@@ -32,7 +32,7 @@ use crate::{environment, error, info, warning};
 use volumes::Volumes;
 
 pub use archive::{is_archive, without_options};
-pub use uri::{basename, is_net};
+pub use uri::{basename, is_net, local_path};
 
 /// Names the volumes that are further down in the sandbox, one a line. Archives may follow their links.
 pub const VOLUMES_VARIABLE: &str = "MESOS_VOLUME_PATHS";

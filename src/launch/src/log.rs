@@ -55,7 +55,7 @@ fn format_line(severity: Severity, file: &str, line: u32, now: SystemTime, text:
         Severity::Error => 'E',
     };
     let since = now.duration_since(UNIX_EPOCH).unwrap_or_default();
-    let time = local_time(since.as_secs() as libc::time_t);
+    let time = linux::time::local(since);
     let file = record::source_name(file);
     let text = format!(
         "{letter}{:02}{:02} {:02}:{:02}:{:02}.{:06} {:5} {file}:{line}] {text}",
@@ -68,15 +68,6 @@ fn format_line(severity: Severity, file: &str, line: u32, now: SystemTime, text:
         nix::unistd::gettid().as_raw(),
     );
     if text.ends_with('\n') { text } else { text + "\n" }
-}
-
-fn local_time(seconds: libc::time_t) -> libc::tm {
-    // SAFETY: `tm` is plain data that `localtime_r` fills; both pointers are to live locals.
-    unsafe {
-        let mut time: libc::tm = std::mem::zeroed();
-        libc::localtime_r(&seconds, &mut time);
-        time
-    }
 }
 
 /// Logs a line for the record.

@@ -3,28 +3,19 @@
 use std::io::{PipeWriter, Write, pipe};
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::net::UnixDatagram;
-use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_mesos-containerizer");
 
-struct Directory(PathBuf);
+struct Directory(tempfile::TempDir);
 
 impl Directory {
-    fn new(name: &str) -> Directory {
-        let path = std::env::temp_dir().join(format!("launch-{name}-{}", std::process::id()));
-        std::fs::create_dir_all(&path).unwrap();
-        Directory(path)
+    fn new() -> Directory {
+        Directory(tempfile::tempdir().unwrap())
     }
 
     fn status(&self) -> String {
-        std::fs::read_to_string(self.0.join("status")).unwrap()
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
+        std::fs::read_to_string(self.0.path().join("status")).unwrap()
     }
 }
 
@@ -32,7 +23,7 @@ impl Drop for Directory {
 fn start(info: &str, directory: &Directory, piped: bool) -> (Child, Option<PipeWriter>) {
     let mut command = Command::new(PROGRAM);
     command.arg("launch").env("MESOS_CONTAINERIZER_LAUNCH_INFO", info);
-    command.env("MESOS_CONTAINERIZER_RUNTIME_DIRECTORY", &directory.0);
+    command.env("MESOS_CONTAINERIZER_RUNTIME_DIRECTORY", directory.0.path());
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     if !piped {
         return (command.spawn().unwrap(), None);
@@ -66,10 +57,10 @@ fn text(bytes: &[u8]) -> &str {
 
 #[test]
 fn the_wait_status_of_the_command_is_written_down_and_the_launcher_succeeds() {
-    let directory = Directory::new("status");
+    let directory = Directory::new();
     let (output, status) = run(&shell("exit 3", ""), &directory);
     assert_eq!((output.status.code(), status.as_str()), (Some(0), "768"));
-    let directory = Directory::new("signalled");
+    let directory = Directory::new();
     let (_, status) = run(&shell("kill -9 $$", ""), &directory);
     assert_eq!(status, "9");
 }
@@ -87,7 +78,7 @@ fn a_command_that_cannot_start_has_the_status_that_frameworks_know() {
 
 #[test]
 fn the_command_has_exactly_the_environment_that_was_given() {
-    let directory = Directory::new("environment");
+    let directory = Directory::new();
     let more = r#","environment":{"variables":[{"name":"A","value":"1"}]}"#;
     let (output, _) = run(&shell("env -u PWD -u SHLVL -u _ | sort", more), &directory);
     assert_eq!(text(&output.stdout), "A=1\nPATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\n");
@@ -95,12 +86,12 @@ fn the_command_has_exactly_the_environment_that_was_given() {
 
 #[test]
 fn preparation_commands_run_first_and_their_failure_is_the_end() {
-    let directory = Directory::new("preparation");
+    let directory = Directory::new();
     let more = r#","pre_exec_commands":[{"value":"echo first"}]"#;
     let (output, status) = run(&shell("echo second", more), &directory);
     assert_eq!((text(&output.stdout), status.as_str()), ("first\nsecond\n", "0"));
     let more = r#","pre_exec_commands":[{"shell":false,"value":"false","arguments":["false"]}]"#;
-    let directory = Directory::new("preparation-fails");
+    let directory = Directory::new();
     let (output, status) = run(&shell("echo never", more), &directory);
     assert_eq!((output.status.code(), text(&output.stdout), status.as_str()), (Some(1), "", "256"));
     assert!(text(&output.stderr).contains("Failed to execute pre-exec command '"), "{output:?}");
@@ -109,7 +100,7 @@ fn preparation_commands_run_first_and_their_failure_is_the_end() {
 
 #[test]
 fn nothing_happens_before_the_byte_and_a_parent_that_is_gone_ends_it() {
-    let directory = Directory::new("pipe");
+    let directory = Directory::new();
     let (child, writer) = start(&shell("echo on", ""), &directory, true);
     let mut writer = writer.unwrap();
     writer.write_all(&[0]).unwrap();
@@ -117,7 +108,7 @@ fn nothing_happens_before_the_byte_and_a_parent_that_is_gone_ends_it() {
     let output = child.wait_with_output().unwrap();
     assert_eq!((text(&output.stdout), directory.status().as_str()), ("on\n", "0"));
 
-    let directory = Directory::new("pipe-closed");
+    let directory = Directory::new();
     let (child, writer) = start(&shell("echo never", ""), &directory, true);
     drop(writer);
     let output = child.wait_with_output().unwrap();
@@ -128,9 +119,9 @@ fn nothing_happens_before_the_byte_and_a_parent_that_is_gone_ends_it() {
 #[test]
 fn a_signal_while_the_command_starts_is_its_end() {
     for delay in (0..400).map(|n| std::time::Duration::from_micros(n * 10)) {
-        let directory = Directory::new("early");
+        let directory = Directory::new();
         let (mut child, writer) = start(&shell("exec sleep 985", ""), &directory, true);
-        while !directory.0.join("status").exists() {
+        while !directory.0.path().join("status").exists() {
             std::thread::yield_now();
         }
         writer.unwrap().write_all(b"x").unwrap();
@@ -158,7 +149,7 @@ fn without_a_status_file_the_launcher_dies_of_the_signal_itself() {
 
 #[test]
 fn signals_go_on_to_the_command() {
-    let directory = Directory::new("signals");
+    let directory = Directory::new();
     let (mut child, _) = start(&shell("echo ready; exec sleep 100", ""), &directory, false);
     let mut line = [0; 6];
     std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut line).unwrap();
@@ -171,7 +162,7 @@ fn signals_go_on_to_the_command() {
 
 #[test]
 fn nothing_of_a_container_survives_it() {
-    let directory = Directory::new("orphans");
+    let directory = Directory::new();
     let (output, status) = run(&shell("setsid sleep 985 > /dev/null 2>&1 & echo $!", ""), &directory);
     assert_eq!(status, "0");
     let orphan = format!("/proc/{}/stat", text(&output.stdout).trim());
@@ -185,9 +176,9 @@ fn nothing_of_a_container_survives_it() {
 
 #[test]
 fn the_launcher_says_that_nothing_is_left_only_if_that_is_so() {
-    let directory = Directory::new("left");
+    let directory = Directory::new();
     let code = |info: String| {
-        let flags = [format!("--launch_info={info}"), format!("--runtime_directory={}", directory.0.display())];
+        let flags = [format!("--launch_info={info}"), format!("--runtime_directory={}", directory.0.path().display())];
         Command::new(PROGRAM).args(["launch", "--report_nothing_left"]).args(flags).status().unwrap().code()
     };
     assert_eq!(code(shell("exit 3", "")), Some(launch::container::NOTHING_LEFT));
@@ -197,8 +188,8 @@ fn the_launcher_says_that_nothing_is_left_only_if_that_is_so() {
 
 #[test]
 fn a_script_without_an_interpreter_line_is_run_by_the_shell() {
-    let directory = Directory::new("script");
-    let script = directory.0.join("script").display().to_string();
+    let directory = Directory::new();
+    let script = directory.0.path().join("script").display().to_string();
     let make = format!(r#""pre_exec_commands":[{{"value":"echo exit 3 > {script}; chmod +x {script}"}}]"#);
     let info = format!(r#"{{"command":{{"shell":false,"value":"{script}","arguments":["script"]}},"environment":{{}},{make}}}"#);
     assert_eq!(run(&info, &directory).1, "768");
@@ -206,7 +197,7 @@ fn a_script_without_an_interpreter_line_is_run_by_the_shell() {
 
 #[test]
 fn limits_and_working_directory_are_set() {
-    let directory = Directory::new("limits");
+    let directory = Directory::new();
     let more = r#","working_directory":"/proc","rlimits":{"rlimits":[{"type":"RLMT_NOFILE","soft":64,"hard":64}]}"#;
     let (output, _) = run(&shell("ulimit -n; pwd", more), &directory);
     assert_eq!(text(&output.stdout), "64\n/proc\n");
@@ -214,7 +205,7 @@ fn limits_and_working_directory_are_set() {
 
 /// A root file system with the programs of this machine, and how it is mounted.
 fn root_file_system(directory: &Directory) -> String {
-    let root = directory.0.canonicalize().unwrap().join("rootfs");
+    let root = directory.0.path().canonicalize().unwrap().join("rootfs");
     for name in ["usr", "proc"] {
         std::fs::create_dir_all(root.join(name)).unwrap();
     }
@@ -239,11 +230,11 @@ fn a_container_with_a_root_file_system_sees_nothing_else() {
         eprintln!("SKIPPED: mounting is not allowed here");
         return;
     }
-    let directory = Directory::new("rootfs");
+    let directory = Directory::new();
     let info = shell("pwd; echo /*; ls /..; cd /tmp && echo *; exit 5", &root_file_system(&directory));
     let mut command = Command::new(PROGRAM);
     command.args(["launch", "--unshare_namespace_mnt"]).env("MESOS_CONTAINERIZER_LAUNCH_INFO", &info);
-    let output = command.env("MESOS_CONTAINERIZER_RUNTIME_DIRECTORY", &directory.0).output().unwrap();
+    let output = command.env("MESOS_CONTAINERIZER_RUNTIME_DIRECTORY", directory.0.path()).output().unwrap();
     let seen = "/work/here\n/bin /lib /lib64 /proc /tmp /usr /work\nbin\nlib\nlib64\nproc\ntmp\nusr\nwork\n*\n";
     assert_eq!((text(&output.stdout), directory.status().as_str()), (seen, "1280"), "{output:?}");
 }
@@ -256,7 +247,7 @@ fn a_root_file_system_is_a_plain_path_and_never_that_of_the_machine() {
         (format!(r#","rootfs":"/nowhere"{namespace}"#), "Rootfs path '/nowhere' does not exist\n"),
         (format!(r#","rootfs":"/tmp/../tmp"{namespace}"#), "Rootfs path '/tmp/../tmp' is not an absolute path\n"),
     ] {
-        let directory = Directory::new("rootfs-refused");
+        let directory = Directory::new();
         let (output, status) = run(&shell("echo never", &more), &directory);
         assert_eq!((text(&output.stdout), status.as_str()), ("", "256"));
         assert!(text(&output.stderr).ends_with(error), "{output:?}");
@@ -271,7 +262,7 @@ fn a_command_has_the_capabilities_and_system_calls_that_its_container_has() {
     }
     let filter = r#""default_action":"ACT_ALLOW","syscalls":[{"names":["uname"],"action":"ACT_ERRNO"}]"#;
     let more = format!(r#","user":"nobody","effective_capabilities":{{"capabilities":["KILL"]}},"seccomp_profile":{{{filter}}}"#);
-    let directory = Directory::new("capabilities");
+    let directory = Directory::new();
     let (output, _) = run(&shell("grep -E 'Cap(Eff|Bnd)' /proc/self/status; uname -s || echo no", &more), &directory);
     let seen = "CapEff:\t0000000000000020\nCapBnd:\t0000000000000020\nno\n";
     assert_eq!(text(&output.stdout), seen, "{output:?}");
@@ -289,9 +280,9 @@ fn a_launch_by_mesos_1_4_gets_its_mount_propagation_and_system_files() {
         eprintln!("SKIPPED: mounting is not allowed here");
         return;
     }
-    let directory = Directory::new("rootfs-of-1-4");
+    let directory = Directory::new();
     root_file_system(&directory);
-    let root = directory.0.canonicalize().unwrap().join("rootfs").display().to_string();
+    let root = directory.0.path().canonicalize().unwrap().join("rootfs").display().to_string();
     let commands = format!("{PROGRAM} mount --operation=make-rslave --path=/ && mount -n --rbind /usr {root}/usr");
     let more = format!(r#","rootfs":"{root}","pre_exec_commands":[{{"value":"{commands}"}}]"#);
     let info = shell("test -c /dev/null -a -d /proc/self -a -d /sys/kernel -a -k /dev/shm && readlink /dev/fd", &more);

@@ -42,7 +42,8 @@ fn a_container_finds_its_own_names_in_its_image_and_on_the_host() {
         eprintln!("SKIPPED: namespaces are not allowed here");
         return;
     };
-    let root = std::env::temp_dir().join(format!("mesos-cni-setup-{}", std::process::id()));
+    let temporary = tempfile::tempdir().unwrap();
+    let root = temporary.path().join("root");
     let (image, hosts) = (root.join("image"), root.join("hosts"));
     std::fs::create_dir_all(&image).unwrap();
     std::fs::write(&hosts, "10.0.0.2 web\n").unwrap();
@@ -68,5 +69,4 @@ fn a_container_finds_its_own_names_in_its_image_and_on_the_host() {
     assert_eq!(std::fs::read_to_string(image.join("etc/hosts")).unwrap(), "", "nothing is mounted outside");
     assert_eq!(std::fs::read_to_string("/etc/hosts").ok(), before);
     drop(container);
-    std::fs::remove_dir_all(root).unwrap();
 }

@@ -336,7 +336,8 @@ async fn header_names_are_spelled_as_upstream_spells_them() {
 
 #[tokio::test]
 async fn assets_are_files_below_a_directory() {
-    let root = std::env::temp_dir().join(format!("libprocess-assets-{}", std::process::id()));
+    let temporary = tempfile::tempdir().unwrap();
+    let root = temporary.path().join("root");
     std::fs::create_dir_all(root.join("css")).unwrap();
     std::fs::write(root.join("index.html"), "<html/>").unwrap();
     std::fs::write(root.join("css/a.css"), "a{}".repeat(100_000)).unwrap();
@@ -350,7 +351,6 @@ async fn assets_are_files_below_a_directory() {
     for path in ["/assets/none", "/assets/css", "/assets", "/assets/css/../index.html", "/other"] {
         assert_eq!(get(&node, path).await.status, 404, "{path}");
     }
-    std::fs::remove_dir_all(&root).unwrap();
 }
 
 #[tokio::test]

@@ -21,7 +21,7 @@ use wire::*;
 struct Oracle {
     child: Child,
     address: SocketAddr,
-    _directory: Scratch,
+    _directory: tempfile::TempDir,
 }
 
 impl Drop for Oracle {
@@ -31,16 +31,8 @@ impl Drop for Oracle {
     }
 }
 
-struct Scratch(PathBuf);
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
-
 /// Starts the genuine master, if there is one.
-async fn oracle(name: &str) -> Option<Oracle> {
+async fn oracle() -> Option<Oracle> {
     let repository = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../..");
     let directory =
         std::env::var_os("MESOS_ORACLE").map_or_else(|| repository.join(".cache/oracle"), PathBuf::from);
@@ -51,14 +43,13 @@ async fn oracle(name: &str) -> Option<Oracle> {
     }
     // Chosen by the system, and free again by the time that the master asks for it.
     let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-    let scratch = Scratch(std::env::temp_dir().join(format!("libprocess-oracle-{name}-{}", std::process::id())));
-    std::fs::create_dir_all(&scratch.0).unwrap();
+    let scratch = tempfile::tempdir().unwrap();
     let mut child = Command::new(directory.join("bin/python"))
         .arg(script)
         .env("LD_LIBRARY_PATH", directory.join("openssl-stub"))
         .env("LIBPROCESS_IP", "127.0.0.1")
         .env("LIBPROCESS_PORT", port.to_string())
-        .env("MESOS_WORK_DIR", &scratch.0)
+        .env("MESOS_WORK_DIR", scratch.path())
         .env("MESOS_QUORUM", "1")
         .env_remove("LIBPROCESS_ADVERTISE_IP")
         .stdin(Stdio::piped())
@@ -128,7 +119,7 @@ fn get(path: &str) -> String {
 
 #[tokio::test]
 async fn a_genuine_master_and_ours_answer_the_same_bytes_alike() {
-    let Some(oracle) = oracle("answers").await else { return };
+    let Some(oracle) = oracle().await else { return };
     let ours = ours().await;
     let mut cases: Vec<(String, usize)> = [
         "/version", "/version/", "/ver%73ion", "/version?jsonp=cb", "/version/foo", "/none", "/master/none", "/",
@@ -161,7 +152,7 @@ async fn a_genuine_master_and_ours_answer_the_same_bytes_alike() {
 
 #[tokio::test]
 async fn a_genuine_master_answers_our_messages_and_sends_us_its_own() {
-    let Some(oracle) = oracle("messages").await else { return };
+    let Some(oracle) = oracle().await else { return };
     let node = node().await;
     let mut inbox = node.spawn_process("slave(1)").unwrap();
     let master: libprocess::Upid = format!("master@{}", oracle.address).parse().unwrap();

@@ -2,8 +2,6 @@
 
 mod wire;
 
-use std::path::PathBuf;
-
 use libprocess::http::client::Connection;
 use libprocess::http::{HeaderMap, Method};
 use libprocess::metrics::Metrics;
@@ -130,7 +128,8 @@ async fn the_memory_profiler_exists_only_when_it_is_asked_for() {
 #[tokio::test]
 async fn files_are_browsed_read_and_downloaded() {
     let daemon = daemon(Config::loopback()).await;
-    let root: PathBuf = std::env::temp_dir().join(format!("libprocess-processes-{}", std::process::id()));
+    let temporary = tempfile::tempdir().unwrap();
+    let root = temporary.path().join("root");
     std::fs::create_dir_all(root.join("sub")).unwrap();
     let root = root.canonicalize().unwrap();
     std::fs::write(root.join("stdout"), b"line \"1\"\n\xff").unwrap();
@@ -170,5 +169,4 @@ async fn files_are_browsed_read_and_downloaded() {
     assert_eq!(refused, (400, "Cannot download a directory.\n".into()));
 
     assert_eq!(daemon.json("/files/debug").await, json!({ base: root.to_str().unwrap() }));
-    std::fs::remove_dir_all(&root).unwrap();
 }

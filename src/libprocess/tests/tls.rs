@@ -3,7 +3,6 @@
 mod wire;
 
 use std::io::Write as _;
-use std::path::PathBuf;
 use std::sync::mpsc;
 use std::time::Duration;
 
@@ -21,10 +20,10 @@ use tokio::net::TcpListener;
 use wire::*;
 
 /// A file with a key and its self-signed certificate.
-struct Identity(PathBuf);
+struct Identity(tempfile::TempPath);
 
 impl Identity {
-    fn new(test: &str) -> Self {
+    fn new() -> Self {
         let group = EcGroup::from_curve_name(Nid::X9_62_PRIME256V1).unwrap();
         let key = PKey::from_ec_key(EcKey::generate(&group).unwrap()).unwrap();
         let mut certificate = X509::builder().unwrap();
@@ -36,8 +35,7 @@ impl Identity {
             .set_not_after(&Asn1Time::days_from_now(1).unwrap())
             .unwrap();
         certificate.sign(&key, MessageDigest::sha256()).unwrap();
-        let path =
-            std::env::temp_dir().join(format!("libprocess-{}-{test}.pem", std::process::id()));
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         let pem = [
             certificate.build().to_pem().unwrap(),
             key.private_key_to_pem_pkcs8().unwrap(),
@@ -70,12 +68,6 @@ impl Identity {
     }
 }
 
-impl Drop for Identity {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_file(&self.0);
-    }
-}
-
 fn body(length: usize) -> Vec<u8> {
     let mut body = Vec::from_iter(0..251).repeat(length.div_ceil(251));
     body.truncate(length);
@@ -100,7 +92,7 @@ async fn until(mut condition: impl FnMut() -> bool) {
 
 #[tokio::test]
 async fn messages_of_any_size_arrive_in_order_at_a_full_mailbox() {
-    let identity = Identity::new("sizes");
+    let identity = Identity::new();
     let lengths = [
         0,
         1,
@@ -145,7 +137,7 @@ async fn messages_of_any_size_arrive_in_order_at_a_full_mailbox() {
 
 #[tokio::test]
 async fn bytes_count_as_unwritten_until_the_kernel_has_them() {
-    let identity = Identity::new("unwritten");
+    let identity = Identity::new();
     let (node, listener) = (
         identity.node().await,
         TcpListener::bind("127.0.0.1:0").await.unwrap(),
@@ -177,7 +169,7 @@ async fn bytes_count_as_unwritten_until_the_kernel_has_them() {
 #[tokio::test]
 async fn a_sender_that_reads_late_gets_every_response() {
     const COUNT: usize = 50_000;
-    let identity = Identity::new("responses");
+    let identity = Identity::new();
     let node = identity.node().await;
     let mut stream = identity
         .tls()
@@ -198,7 +190,7 @@ async fn a_sender_that_reads_late_gets_every_response() {
 
 #[tokio::test]
 async fn a_message_is_delivered_although_a_bad_record_or_no_close_notify_follows() {
-    let identity = Identity::new("endings");
+    let identity = Identity::new();
     let node = identity.node().await;
     let mut mailbox = node.spawn_process("b").unwrap();
     for ending in [
@@ -226,7 +218,7 @@ async fn a_message_is_delivered_although_a_bad_record_or_no_close_notify_follows
 
 #[tokio::test]
 async fn queued_handshakes_are_reported_and_do_not_delay_established_connections() {
-    let identity = Identity::new("busy");
+    let identity = Identity::new();
     let workers = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()

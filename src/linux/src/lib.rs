@@ -3,7 +3,7 @@
 //! Answers for: the mount table ([`mounts`]); overlay file systems ([`overlay`]); where cgroups are mounted and which controllers there are, making and removing cgroups with everything
 //! in them, and the files of each controller, in both versions of cgroups ([`cgroups`]).
 //!
-//! Also: processes ([`process`]), network tables ([`network`]), files in memory ([`memory_file`]) and the features of the [`kernel`].
+//! Also: processes ([`process`]), network tables ([`network`]), files in memory ([`memory_file`]), the local [`time`] and the features of the [`kernel`].
 //!
 //! Does not answer for: which values a container gets, and when (crate `containerizer`).
 //!
@@ -19,3 +19,4 @@ pub mod mounts;
 pub mod network;
 pub mod overlay;
 pub mod process;
+pub mod time;

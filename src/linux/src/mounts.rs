@@ -93,7 +93,8 @@ mod tests {
 
     #[test]
     fn a_directory_can_be_removed_without_what_is_mounted_in_it() {
-        let root = std::env::temp_dir().join(format!("mesos-mounts-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let root = temporary.path().join("root");
         let (data, sandbox) = (root.join("data"), root.join("sandbox"));
         std::fs::create_dir_all(&data).unwrap();
         std::fs::create_dir_all(sandbox.join("volume")).unwrap();
@@ -106,6 +107,5 @@ mod tests {
         }
         std::fs::remove_dir_all(&sandbox).unwrap();
         assert_eq!(std::fs::read_to_string(data.join("file")).unwrap(), "x");
-        std::fs::remove_dir_all(root).unwrap();
     }
 }

@@ -65,7 +65,7 @@ impl Fleet {
     pub fn new(config: &Config) -> io::Result<(Self, Vec<TcpListener>)> {
         let (catalog, sharing) = (Catalog::new(config)?, config.agents_per_address.get());
         let issuer = config.security.as_ref().map(Issuer::new).transpose()?;
-        let mut random = Random(config.seed);
+        let mut random = Random::new(config.seed);
         let (mut agents, mut hosts, mut listeners, mut port) =
             (Vec::new(), Vec::new(), Vec::new(), 0);
         for host in 0..config.agents.div_ceil(sharing) {

@@ -94,7 +94,7 @@ impl Schedulers {
         Ok(Self {
             all: all.collect(),
             launches: config.launches,
-            random: Random(!config.seed),
+            random: Random::new(!config.seed),
             counters: SchedulerCounters::default(),
             remaining_launches: 0,
             in_flight: 0,

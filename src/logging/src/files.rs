@@ -276,7 +276,7 @@ impl Directory {
             user,
             ..
         } = self;
-        let tm = line::local(created);
+        let tm = linux::time::local(created);
         let date = format!(
             "{:04}/{:02}/{:02}",
             tm.tm_year + 1900,

@@ -46,17 +46,6 @@ pub(crate) fn thread_id() -> i32 {
     nix::unistd::gettid().as_raw()
 }
 
-/// Local time, broken down.
-pub(crate) fn local(time: Duration) -> libc::tm {
-    let seconds = time.as_secs() as libc::time_t;
-    // SAFETY: `tm` is plain data for which zeroes are valid, and both pointers are valid for the call.
-    unsafe {
-        let mut tm: libc::tm = std::mem::zeroed();
-        libc::localtime_r(&seconds, &mut tm);
-        tm
-    }
-}
-
 impl From<Level> for Severity {
     fn from(level: Level) -> Self {
         match level {
@@ -98,7 +87,7 @@ impl Printer {
     fn begin(&mut self, time: Duration) {
         self.line.clear();
         if self.second.replace(time.as_secs()) != self.second {
-            let tm = local(time);
+            let tm = linux::time::local(time);
             let (year, month, day, east) = (tm.tm_year + 1900, tm.tm_mon + 1, tm.tm_mday, tm.tm_gmtoff / 60);
             let clock = format!("{:02}:{:02}:{:02}.", tm.tm_hour, tm.tm_min, tm.tm_sec);
             self.short_time = format!("{month:02}{day:02} {clock}");

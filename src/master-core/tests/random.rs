@@ -5,18 +5,15 @@ mod support;
 
 use std::fmt::Write as _;
 
+use rand_xoshiro::SplitMix64;
+use rand_xoshiro::rand_core::{RngCore, SeedableRng};
 use support::harness::Harness;
 
-/// SplitMix64.
-struct Chance(u64);
+struct Chance(SplitMix64);
 
 impl Chance {
     fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
+        self.0.next_u64()
     }
 
     fn below(&mut self, bound: u64) -> u64 {
@@ -266,7 +263,7 @@ fn reregister(harness: &Harness, chance: &mut Chance, agent: &str, from: &str) -
 }
 
 fn run(seed: u64, steps: u64) -> String {
-    let mut chance = Chance(seed);
+    let mut chance = Chance(SplitMix64::seed_from_u64(seed));
     let mut harness = Harness::new();
     if chance.below(2) == 0 {
         harness.run("config removal_seconds=20 offer_timeout=40 max_completed_frameworks=3");

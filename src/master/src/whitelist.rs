@@ -29,14 +29,19 @@ pub async fn follow(path: String, inputs: Inputs) {
 }
 
 async fn tell(path: &str, known: &mut Option<BTreeSet<String>>, inputs: &Inputs) {
-    match stout::text::of_file(tokio::fs::read(path).await) {
-        Ok(text) => {
+    match tokio::fs::read(path).await {
+        Ok(bytes) => {
+            // As in Apache Mesos, a malformed line matches no host, and the other lines still count.
+            let text = stout::text::decode_lossy(&bytes);
             let hosts = Some(text.split(['\n', '\r']).map(str::trim).filter(|host| !host.is_empty()).map(str::to_owned).collect());
             if hosts != *known {
+                if let Err(error) = stout::text::decode(&bytes) {
+                    tracing::warn!("In whitelist file '{path}': {error}");
+                }
                 known.clone_from(&hosts);
                 let _ = inputs.send(Input::Event(Event::Whitelist(hosts))).await;
             }
         }
-        Err(error) => tracing::error!("Error reading whitelist file '{path}': {error}. Retrying"),
+        Err(error) => tracing::error!("Error reading whitelist file '{path}': {}. Retrying", stout::strerror(&error)),
     }
 }

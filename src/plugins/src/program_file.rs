@@ -199,12 +199,11 @@ mod tests {
     use super::*;
 
     fn checked(name: &str, content: &[u8], mode: u32) -> Result<(), FileError> {
-        let path = std::env::temp_dir().join(format!("plugin-file-{}-{name}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let path = temporary.path().join(name);
         std::fs::write(&path, content).unwrap();
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(mode)).unwrap();
-        let result = check(&path);
-        std::fs::remove_file(&path).unwrap();
-        result
+        check(&path)
     }
 
     /// The C library of this process. It is executable and has an interpreter.

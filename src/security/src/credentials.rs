@@ -22,9 +22,9 @@ pub enum CredentialsError {
     Invalid(String),
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, CredentialsError> {
+fn read(path: &Path) -> Result<String, CredentialsError> {
     let shown = || stout::secrets::path(&path.to_string_lossy()).to_owned();
-    let text = std::fs::read(path).map_err(|error| CredentialsError::Unreadable(shown(), stout::strerror(&error)))?;
+    let text = stout::text::of_file(std::fs::read(path)).map_err(|error| CredentialsError::Unreadable(shown(), error))?;
     if text.is_empty() {
         return Err(CredentialsError::Empty);
     }
@@ -42,7 +42,7 @@ fn read(path: &Path) -> Result<Vec<u8>, CredentialsError> {
 pub fn read_credentials(path: &Path) -> Result<Secrets, CredentialsError> {
     let file = read(path)?;
     let all: Credentials = parse(path, &file, r#"{"credentials": [{"principal": "...", "secret": "..."}]}"#)?;
-    let json = stout::flags::json::parse_secret(&stout::text::decode(&file)).map_err(CredentialsError::Invalid)?;
+    let json = stout::flags::json::parse_secret(&file).map_err(CredentialsError::Invalid)?;
     let entries = match field(&json, "credentials") {
         Some(Value::Array(entries)) => entries.as_slice(),
         _ => &[],
@@ -92,21 +92,21 @@ pub fn read_credential(path: &Path) -> Result<Credential, CredentialsError> {
 }
 
 /// The error shows no value of the file: that ends in logs.
-fn parse<T: Message + Default + Name>(path: &Path, file: &[u8], wanted: &str) -> Result<T, CredentialsError> {
+fn parse<T: Message + Default + Name>(path: &Path, file: &str, wanted: &str) -> Result<T, CredentialsError> {
     let warn = |remark: String| {
         if !remark.contains(&format!("].{PREVIOUS}' is ignored")) {
             tracing::warn!("In credentials file '{}': {remark}", path.display());
         }
     };
-    stout::flags::json::message(file, warn).map_err(|text| CredentialsError::Invalid(format!("{text}, expecting {wanted}")))
+    stout::flags::json::message(file.as_bytes(), warn).map_err(|text| CredentialsError::Invalid(format!("{text}, expecting {wanted}")))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn saved(name: &str, content: &[u8]) -> std::path::PathBuf {
-        let path = std::env::temp_dir().join(format!("mesos-credentials-{name}-{}", std::process::id()));
+    fn saved(content: &[u8]) -> tempfile::TempPath {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         std::fs::write(&path, content).unwrap();
         path
     }
@@ -114,19 +114,23 @@ mod tests {
     #[test]
     fn an_error_says_what_is_wanted_and_shows_no_secret() {
         for content in ["ops hunter2", r#"{"principal": "ops", "secret": hunter2}"#, r#"{"principal": ["hunter2"]}"#, r#"{"principa": "hunter2"}"#] {
-            let path = saved("wrong", content.as_bytes());
+            let path = saved(content.as_bytes());
             for error in [read_credential(&path).unwrap_err(), read_credentials(&path).map(drop).err().unwrap_or(CredentialsError::Empty)] {
                 assert!(!error.to_string().contains("hunter2"), "{error}");
             }
             assert!(read_credential(&path).unwrap_err().to_string().contains(r#""secret": "..."}"#));
-            std::fs::remove_file(path).unwrap();
         }
     }
 
     #[test]
+    fn a_secret_in_latin_1_is_refused_and_not_altered() {
+        let error = read_credential(&saved(b"{\"principal\": \"ops\",\n\"secret\": \"hunter2\xe9\"}")).unwrap_err().to_string();
+        assert!(error.contains("line 2: a character is not in UTF-8") && !error.contains("hunter2"), "{error}");
+    }
+
+    #[test]
     fn a_byte_order_mark_is_no_mistake() {
-        let path = saved("marked", "\u{feff}{\"principal\": \"ops\", \"secret\": \"hunter2\"}\r\n".as_bytes());
+        let path = saved("\u{feff}{\"principal\": \"ops\", \"secret\": \"hunter2\"}\r\n".as_bytes());
         assert_eq!(read_credential(&path).unwrap().principal, "ops");
-        std::fs::remove_file(path).unwrap();
     }
 }

@@ -1,7 +1,5 @@
 //! The answer to a challenge (RFC 2195).
 
-use std::fmt::Write as _;
-
 use hmac::{Hmac, KeyInit, Mac};
 use md5::Md5;
 
@@ -11,9 +9,7 @@ pub(crate) fn response(principal: &str, secret: &str, challenge: &[u8]) -> Strin
     // Keys of any length are valid.
     if let Ok(mut mac) = Hmac::<Md5>::new_from_slice(secret.as_bytes()) {
         mac.update(challenge);
-        for byte in mac.finalize().into_bytes() {
-            let _ = write!(text, "{byte:02x}");
-        }
+        text += &hex::encode(mac.finalize().into_bytes());
     }
     text
 }

@@ -98,7 +98,7 @@ fn seeds(first: u64, count: u64) -> bool {
 fn load(source: &str) -> Result<Scenario, Box<dyn Error>> {
     match source.parse() {
         Ok(seed) => Ok(generate(seed)),
-        Err(_) => Ok(std::fs::read_to_string(source)
+        Err(_) => Ok(stout::text::of_file(std::fs::read(source))
             .map_err(|error| format!("{source}: {error}"))?
             .parse()?),
     }

@@ -78,7 +78,7 @@ impl FromStr for Scenario {
             agents: 1,
             frameworks: Vec::new(),
         };
-        let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+        let text = text.replace("\r\n", "\n");
         for (line, text) in (1..).zip(text.split(['\n', '\r'])) {
             let text = text.split('#').next().unwrap_or_default().trim();
             let added = scenario.add(text, &mut nodes);

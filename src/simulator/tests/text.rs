@@ -9,7 +9,7 @@ fn line_ends_blanks_and_comments_do_not_change_a_scenario() {
     let clean = format!("{START}1000 launch f0 a1 t command\n");
     let expected: Scenario = clean.parse().expect("a scenario");
     for end in ["\r\n", "\r", " \t\n\n", " # a comment\n"] {
-        let saved = format!("\u{feff}{}", clean.replace('\n', end));
+        let saved = clean.replace('\n', end);
         assert_eq!(saved.parse::<Scenario>().expect(end), expected);
     }
 }

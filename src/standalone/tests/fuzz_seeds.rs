@@ -8,6 +8,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
+use rand_xoshiro::SplitMix64;
+use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+
 extern crate self as libfuzzer_sys;
 
 /// A target by the name of its file, and what it reads.
@@ -65,7 +68,7 @@ pub(crate) use fuzz_target;
 fn play(target: &str, run: fn(&[u8])) {
     let number =
         |name: &str, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
-    let mut chance = Chance(number("SEED", 1));
+    let mut chance = Chance(SplitMix64::seed_from_u64(number("SEED", 1)));
     let inputs = seeds(target);
     let changes = number("CHANGES", 2000u64.div_ceil(inputs.len() as u64 + 1));
     for input in inputs.iter().map(Vec::as_slice).chain([&b""[..]]) {
@@ -99,7 +102,8 @@ fn tests() -> PathBuf {
 }
 
 static CAPTURED: LazyLock<HashMap<String, Inputs>> = LazyLock::new(|| {
-    let folder = std::env::temp_dir().join(format!("fuzz-seeds-{}", std::process::id()));
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path().join("seeds");
     let made = std::process::Command::new("python3")
         .args([
             tests().join("fuzz/captured_seeds.py"),
@@ -114,16 +118,14 @@ static CAPTURED: LazyLock<HashMap<String, Inputs>> = LazyLock::new(|| {
         String::from_utf8_lossy(&made.stderr)
     );
     let targets = folder.read_dir().unwrap().map(|entry| entry.unwrap());
-    let found = targets
+    targets
         .map(|entry| {
             (
                 entry.file_name().into_string().unwrap(),
                 files(&entry.path()),
             )
         })
-        .collect();
-    std::fs::remove_dir_all(folder).unwrap();
-    found
+        .collect()
 });
 
 /// The files of a folder that may be there, in the order of their names.
@@ -141,15 +143,12 @@ fn files(folder: &Path) -> Inputs {
         .collect()
 }
 
-/// Random numbers (splitmix64).
-struct Chance(u64);
+/// Random numbers.
+struct Chance(SplitMix64);
 
 impl Chance {
     fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
+        self.0.next_u64()
     }
 
     fn below(&mut self, bound: usize) -> usize {

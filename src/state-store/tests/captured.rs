@@ -7,9 +7,6 @@ use libprocess::{Config, Node};
 use proto::mesos::internal::Registry;
 use state_store::{Log, LogConfig, LogStorage, State};
 
-mod directory;
-use directory::Directory;
-
 fn logs_below(path: &Path, found: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(path).expect("a directory") {
         let path = entry.expect("an entry").path();
@@ -43,12 +40,12 @@ async fn start(path: &Path) -> (Node, Log) {
 async fn the_logs_of_genuine_masters_are_read_and_written() {
     let disk = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests/captures/cluster/disk");
     for master in 1..=3 {
-        let directory = Directory::new();
+        let directory = tempfile::tempdir().unwrap();
         let archive = disk.join(format!("master{master}-work-dir.tgz"));
-        let unpacked = Command::new("tar").arg("xzf").arg(&archive).arg("-C").arg(&directory.0).status();
+        let unpacked = Command::new("tar").arg("xzf").arg(&archive).arg("-C").arg(directory.path()).status();
         assert!(unpacked.expect("tar").success());
         let mut found = Vec::new();
-        logs_below(&directory.0, &mut found);
+        logs_below(directory.path(), &mut found);
         let [path] = &found[..] else { panic!("one log expected: {found:?}") };
         let mut versions = Vec::new();
         for _ in 0..2 {

@@ -7,9 +7,6 @@ use std::time::{Duration, Instant};
 use libprocess::{Config, Node};
 use state_store::{Log, LogConfig, LogStorage, State};
 
-mod directory;
-use directory::Directory;
-
 async fn member(path: PathBuf) -> (Node, Log) {
     let node = Node::bind(Config::loopback()).await.expect("a node");
     let config = LogConfig { path, quorum: 2, auto_initialize: true };
@@ -34,8 +31,8 @@ async fn recovered(log: &Log) {
 // upstream: LogTest.WriteRead
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_quorum_has_stored_survives_its_writer_and_reaches_a_member_without_a_disk() {
-    let directory = Directory::new();
-    let path = |name: &str| directory.0.join(name);
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
     let (first_node, first) = member(path("first")).await;
     let (_second_node, second) = member(path("second")).await;
     let (third_node, third) = member(path("third")).await;
@@ -86,9 +83,9 @@ async fn what_a_quorum_has_stored_survives_its_writer_and_reaches_a_member_witho
 
 #[tokio::test]
 async fn variables_are_named_versioned_and_forgotten() {
-    let directory = Directory::new();
+    let directory = tempfile::tempdir().unwrap();
     let node = Node::bind(Config::loopback()).await.expect("a node");
-    let config = LogConfig { path: directory.0.clone(), quorum: 1, auto_initialize: true };
+    let config = LogConfig { path: directory.path().to_owned(), quorum: 1, auto_initialize: true };
     let log = Log::start(node, config).await.expect("opens");
     let mut state = State::new(LogStorage::new(log.clone()));
     // upstream: LogStateTest.FetchAndStoreAndFetch

@@ -7,9 +7,6 @@ use libprocess::{Config, Node};
 use state_store::state::Storage;
 use state_store::{LevelDbStorage, Log, LogConfig, LogStorage, State, StateError};
 
-mod directory;
-use directory::Directory;
-
 /// A new log of one replica.
 async fn log(path: PathBuf) -> Log {
     let node = Node::bind(Config::loopback()).await.expect("a node");
@@ -44,14 +41,14 @@ async fn has_named_versioned_variables<S: Storage>(storage: S) {
 
 #[tokio::test]
 async fn a_log_has_variables() {
-    let directory = Directory::new();
-    has_named_versioned_variables(LogStorage::with_diffs(log(directory.0.clone()).await, 3)).await;
+    let directory = tempfile::tempdir().unwrap();
+    has_named_versioned_variables(LogStorage::with_diffs(log(directory.path().to_owned()).await, 3)).await;
 }
 
 #[tokio::test]
 async fn a_directory_has_variables_which_are_there_again_when_it_is_opened_again() {
-    let directory = Directory::new();
-    let path = directory.0.join("state");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("state");
     has_named_versioned_variables(LevelDbStorage::open(path.clone())).await;
     // The thread of the first may not have let go yet.
     let deadline = Instant::now() + Duration::from_secs(30);
@@ -68,10 +65,10 @@ async fn a_directory_has_variables_which_are_there_again_when_it_is_opened_again
 
 #[tokio::test]
 async fn a_directory_that_cannot_be_used_says_so_at_every_use() {
-    let directory = Directory::new();
-    let file = directory.0.join("file");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("file");
     std::fs::write(&file, "text").expect("written");
-    let missing = directory.0.join("no/such");
+    let missing = directory.path().join("no/such");
     for (path, reason) in [(&file, "LOCK: Not a directory"), (&missing, "LOCK: No such file or directory")] {
         let mut state = State::new(LevelDbStorage::open(path.clone()));
         for _ in 0..2 {
@@ -80,17 +77,17 @@ async fn a_directory_that_cannot_be_used_says_so_at_every_use() {
         }
     }
     assert!(!missing.exists());
-    let mut first = State::new(LevelDbStorage::open(directory.0.join("state")));
+    let mut first = State::new(LevelDbStorage::open(directory.path().join("state")));
     first.names().await.expect("opened");
-    let second = State::new(LevelDbStorage::open(directory.0.join("state"))).names().await;
+    let second = State::new(LevelDbStorage::open(directory.path().join("state"))).names().await;
     assert!(second.is_err_and(|error| error.to_string().contains("locked")));
 }
 
 // upstream: LogStateTest.Diff
 #[tokio::test]
 async fn a_long_value_that_changes_little_costs_little_and_is_read_back() {
-    let directory = Directory::new();
-    let log = log(directory.0.clone()).await;
+    let directory = tempfile::tempdir().unwrap();
+    let log = log(directory.path().to_owned()).await;
     let mut state = State::new(LogStorage::with_diffs(log.clone(), 3));
     let mut variable = state.fetch("name").await.expect("fetched");
     let text = |number: usize| format!("{}{number}{}", "a".repeat(5_000), "b".repeat(5_000));
@@ -113,8 +110,8 @@ async fn store(state: &mut State<LogStorage>, name: &str, end: &str) {
 
 #[tokio::test]
 async fn a_difference_is_never_left_without_its_whole_value() {
-    let directory = Directory::new();
-    let log = log(directory.0.clone()).await;
+    let directory = tempfile::tempdir().unwrap();
+    let log = log(directory.path().to_owned()).await;
     let mut state = State::new(LogStorage::with_diffs(log.clone(), 1));
     // Whole, difference, whole, and whole again: what is needed begins between the first two.
     store(&mut state, "other", "0").await;

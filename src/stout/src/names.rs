@@ -2,13 +2,14 @@
 
 use proto::descriptor::{FieldDescriptor, Kind, Label, MessageDescriptor};
 use proto::json::Value;
+use strsim::levenshtein;
 
 /// The one of `known` that is most like `name`, capital letters aside.
 pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let name = name.to_lowercase();
     known
         .into_iter()
-        .min_by_key(|known| distance(&name, &known.to_lowercase()))
+        .min_by_key(|known| levenshtein(&name, &known.to_lowercase()))
 }
 
 /// The nearest of those that `name` could be a typo, an abbreviation or a longer form of.
@@ -29,25 +30,7 @@ fn is_similar(typed: &str, known: &str) -> bool {
     let is_part =
         typed.len().min(known.len()) >= 3 && (known.contains(typed) || typed.starts_with(known));
     let allowed_edits = (typed.len().max(known.len()) + 1) / 3;
-    is_part || distance(typed, known) <= allowed_edits || sorted(typed) == sorted(known)
-}
-
-/// How many characters have to be added, removed or replaced to get from one name to the other.
-fn distance(from: &str, to: &str) -> usize {
-    let mut row: Vec<usize> = (0..=to.chars().count()).collect();
-    for (index, letter) in from.chars().enumerate() {
-        let mut next = vec![index + 1];
-        for ((above, other), diagonal) in row.iter().skip(1).zip(to.chars()).zip(&row) {
-            let left = next.last().copied().unwrap_or_default();
-            next.push(
-                (diagonal + usize::from(letter != other))
-                    .min(above + 1)
-                    .min(left + 1),
-            );
-        }
-        row = next;
-    }
-    row.last().copied().unwrap_or_default()
+    is_part || levenshtein(typed, known) <= allowed_edits || sorted(typed) == sorted(known)
 }
 
 /// A sentence for each key and each value of an enum that is ignored when `value` is read as `M`, or as a list of them.

@@ -2,50 +2,52 @@
 //!
 //! Answers for: byte-order marks, UTF-16, line ends, and blanks around the whole. Does not answer for what the text says.
 
-use std::borrow::Cow;
+use encoding_rs::{Encoding, UTF_8};
 
-/// The text of a file: UTF-8 or UTF-16, with or without a byte-order mark. Bytes that are neither become U+FFFD.
-pub fn decode(bytes: &[u8]) -> String {
-    match bytes {
-        [0xef, 0xbb, 0xbf, rest @ ..] => String::from_utf8_lossy(rest).into_owned(),
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        // Text has no zeros: these are the upper halves of its first character.
-        [first, 0, ..] if *first != 0 => utf16(bytes, u16::from_le_bytes),
-        [0, second, ..] if *second != 0 => utf16(bytes, u16::from_be_bytes),
-        _ => String::from_utf8_lossy(bytes).into_owned(),
+/// Why a file is not text. It quotes nothing, because the file may contain secrets.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("line {line}: {cause}")]
+pub struct Malformed {
+    /// The first line is 1.
+    pub line: usize,
+    /// With the remedy.
+    pub cause: &'static str,
+}
+
+/// The text of a file in UTF-8, or in the encoding that its byte-order mark names.
+pub fn decode(bytes: &[u8]) -> Result<String, Malformed> {
+    let (text, _, has_errors) = UTF_8.decode(bytes);
+    for (content, line) in text.lines().zip(1..) {
+        let cause = if has_errors && content.contains(char::REPLACEMENT_CHARACTER) {
+            "a character is not in UTF-8. Save the file as UTF-8"
+        } else if content.contains('\0') {
+            "a zero byte is not text. Save the file as UTF-8"
+        } else {
+            continue;
+        };
+        return Err(Malformed { line, cause });
     }
+    Ok(text.into_owned())
 }
 
-/// Whether the file is neither UTF-16 nor has a byte-order mark.
-pub fn is_plain(bytes: &[u8]) -> bool {
-    decode(bytes) == String::from_utf8_lossy(bytes)
+/// As [`decode`], but malformed bytes become U+FFFD. Only for stored data, and for files in which
+/// names are looked up, where a comment in Latin-1 must not hide the other lines.
+pub fn decode_lossy(bytes: &[u8]) -> String {
+    UTF_8.decode(bytes).0.into_owned()
 }
 
-/// The text of a file that was read, or the system's words for why it was not.
+/// Whether the file starts with a byte-order mark, which Apache Mesos cannot read.
+pub fn has_mark(bytes: &[u8]) -> bool {
+    Encoding::for_bom(bytes).is_some()
+}
+
+/// The text of a file that was read, or the reason why there is none.
 pub fn of_file(read: std::io::Result<Vec<u8>>) -> Result<String, String> {
-    read.map(|bytes| decode(&bytes))
-        .map_err(|error| crate::strerror(&error))
+    let bytes = read.map_err(|error| crate::strerror(&error))?;
+    decode(&bytes).map_err(|error| error.to_string())
 }
 
-/// JSON in UTF-8 without a byte-order mark, however it was saved. All else, and JSON that is so already, stays as it is.
-pub fn json_bytes(bytes: &[u8]) -> Cow<'_, [u8]> {
-    const FIRST: &[u8] = b"{[ \t\r\n";
-    match bytes {
-        [0xef, 0xbb, 0xbf, rest @ ..] => Cow::Borrowed(rest),
-        [0xff, 0xfe, first, 0, ..]
-        | [0xfe, 0xff, 0, first, ..]
-        | [first, 0, _, 0, ..]
-        | [0, first, 0, _, ..]
-            if FIRST.contains(first) =>
-        {
-            Cow::Owned(decode(bytes).into_bytes())
-        }
-        _ => Cow::Borrowed(bytes),
-    }
-}
-
-/// Where a text has what [`decode`] could not read, or what its writer cannot see. Quotes nothing of it.
+/// Where a text has what its writer cannot see. Quotes nothing of it.
 pub fn remark(text: &str) -> Option<String> {
     if text.trim().is_empty() {
         return Some("the file is empty".to_owned());
@@ -53,9 +55,6 @@ pub fn remark(text: &str) -> Option<String> {
     text.lines().zip(1..).find_map(|(line, number)| {
         line.chars().zip(1..).find_map(|(letter, column)| {
             let what = match letter {
-                char::REPLACEMENT_CHARACTER => {
-                    "a character is not in UTF-8 and is lost; save the file as UTF-8"
-                }
                 '\r' => "a carriage return alone ends no line; save the file with LF or CR LF",
                 _ if INVISIBLE.contains(&letter) => "an invisible character counts as text",
                 _ => return None,
@@ -68,18 +67,9 @@ pub fn remark(text: &str) -> Option<String> {
 /// What comes along with text that is copied from a page.
 pub(crate) const INVISIBLE: [char; 5] = ['\u{a0}', '\u{200b}', '\u{202f}', '\u{2060}', '\u{feff}'];
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
-    let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-    char::decode_utf16(units)
-        .map(|decoded| decoded.unwrap_or(char::REPLACEMENT_CHARACTER))
-        .collect()
-}
-
 /// A value that was saved in a file of its own: without what editors put around it, and with `\n` as its line ends.
 pub fn saved_value(text: &str) -> String {
-    text.trim_start_matches('\u{feff}')
-        .trim()
-        .replace("\r\n", "\n")
+    text.trim().replace("\r\n", "\n")
 }
 
 #[cfg(test)]
@@ -97,20 +87,36 @@ mod tests {
             marked(&[0xef, 0xbb, 0xbf], text.as_bytes()),
             marked(&[0xff, 0xfe], &little),
             marked(&[0xfe, 0xff], &big),
-            little,
-            big,
         ] {
-            assert_eq!(decode(&saved), text, "{saved:?}");
+            assert_eq!(decode(&saved).unwrap(), text, "{saved:?}");
+            assert_eq!(has_mark(&saved), saved != text.as_bytes());
         }
-        assert_eq!(decode(b""), "");
+        assert_eq!(decode(b"").unwrap(), "");
+    }
+
+    #[test]
+    fn malformed_bytes_are_refused_with_their_line() {
+        let malformed = "a character is not in UTF-8. Save the file as UTF-8";
+        let zero = "a zero byte is not text. Save the file as UTF-8";
+        for (bytes, line, cause) in [
+            (&b"a\ns\xe9same"[..], 2, malformed),
+            (b"\xff\xfea\0b", 1, malformed),
+            (b"\xff\xfe\x00\xd8a\0", 1, malformed),
+            (b"a\0b\0", 1, zero),
+            (b"\0a\0b", 1, zero),
+        ] {
+            assert_eq!(decode(bytes), Err(Malformed { line, cause }), "{bytes:?}");
+        }
+    }
+
+    #[test]
+    fn a_replacement_character_that_was_saved_is_text() {
+        assert_eq!(decode("a\u{fffd}".as_bytes()).unwrap(), "a\u{fffd}");
     }
 
     #[test]
     fn what_surrounds_a_saved_value_is_no_part_of_it() {
-        assert_eq!(
-            saved_value("\u{feff} cpus:3;mem:512 \r\n\r\n"),
-            "cpus:3;mem:512"
-        );
+        assert_eq!(saved_value(" cpus:3;mem:512 \r\n\r\n"), "cpus:3;mem:512");
         assert_eq!(saved_value("a:1\r\nb: 2\n"), "a:1\nb: 2");
     }
 }

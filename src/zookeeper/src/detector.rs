@@ -62,7 +62,7 @@ impl MasterDetector {
         let content;
         let text = match text.strip_prefix("file://") {
             Some(path) => {
-                content = stout::text::of_file(std::fs::read(path)).map_err(|_| UrlError::File(secrets::address(path)))?;
+                content = crate::url::read_file(path)?;
                 content.trim()
             }
             None => text,
@@ -204,10 +204,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_file_names_the_master() {
-        let path = std::env::temp_dir().join(format!("zookeeper-detector-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let path = temporary.path().join("file");
         std::fs::write(&path, "127.0.0.1:5051\n").unwrap();
         assert_eq!(detected(&format!("file://{}", path.display())).await.unwrap().pid(), "master@127.0.0.1:5051");
-        std::fs::remove_file(&path).unwrap();
     }
 
     #[tokio::test]

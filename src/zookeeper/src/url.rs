@@ -19,6 +19,9 @@ pub enum UrlError {
     /// `file://` names a file that cannot be read.
     #[error("Failed to read from file at '{0}'")]
     File(String),
+    /// `file://` names a file that is not text.
+    #[error("Failed to read from file at '{0}': {1}")]
+    Encoding(String, stout::text::Malformed),
     /// One of the servers has no host or no port.
     #[error("Failed to parse '{0}' among the ZooKeeper servers: expecting 'host:port'")]
     Server(String),
@@ -48,6 +51,12 @@ pub struct Url {
     pub servers: String,
     /// Begins with `/`.
     pub path: String,
+}
+
+/// The text of the file that `file://` names.
+pub(crate) fn read_file(path: &str) -> Result<String, UrlError> {
+    let bytes = std::fs::read(path).map_err(|_| UrlError::File(secrets::address(path)))?;
+    stout::text::decode(&bytes).map_err(|error| UrlError::Encoding(secrets::address(path), error))
 }
 
 impl Url {
@@ -80,7 +89,7 @@ impl Url {
         }
         match text.strip_prefix("file://") {
             Some(path) => {
-                let content = stout::text::of_file(std::fs::read(path)).map_err(|_| UrlError::File(secrets::address(path)))?;
+                let content = read_file(path)?;
                 Url::for_election(content.trim())
             }
             None => Err(UrlError::Other(secrets::address(text))),

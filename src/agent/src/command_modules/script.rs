@@ -3,7 +3,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -67,13 +67,15 @@ pub(super) fn seconds(parameters: &Parameters, key: &str) -> Result<Duration, St
 }
 
 /// The three files of one run, in a directory that only the agent's user can enter.
-struct Files(PathBuf);
+struct Files(tempfile::TempDir);
 
 impl Files {
     fn create(input: &str) -> io::Result<Files> {
-        let directory =
-            std::env::temp_dir().join(format!("mesos-command-{}", uuid::Uuid::new_v4()));
-        fs::DirBuilder::new().mode(0o700).create(&directory)?;
+        let directory = tempfile::Builder::new()
+            .prefix(&format!("mesos-command-{}", uuid::Uuid::new_v4()))
+            .rand_bytes(0)
+            .permissions(fs::Permissions::from_mode(0o700))
+            .tempdir()?;
         let files = Files(directory);
         for (path, content) in files.paths().iter().zip([input, "", ""]) {
             fs::write(path, content)?;
@@ -82,21 +84,15 @@ impl Files {
     }
 
     fn paths(&self) -> [PathBuf; 3] {
-        ["input", "output", "error"].map(|name| self.0.join(name))
+        ["input", "output", "error"].map(|name| self.0.path().join(name))
     }
 
     fn read(&self, name: &str, limit: u64) -> io::Result<Vec<u8>> {
         let mut content = Vec::new();
-        File::open(self.0.join(name))?
+        File::open(self.0.path().join(name))?
             .take(limit)
             .read_to_end(&mut content)?;
         Ok(content)
-    }
-}
-
-impl Drop for Files {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
     }
 }
 

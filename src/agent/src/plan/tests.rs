@@ -217,7 +217,8 @@ fn the_facts_of_the_machine_are_an_input() {
 
 #[test]
 fn planning_creates_no_directory_and_sizes_the_disk_of_one_that_is_missing() {
-    let root = std::env::temp_dir().join(format!("agent-plan-{}", std::process::id()));
+    let temporary = tempfile::tempdir().unwrap();
+    let root = temporary.path().join("root");
     let mut flags = load(&["--master=10.0.0.1:5050", "--launcher=posix"]);
     let mut disk = |work_dir: &std::path::Path| {
         flags.directories.work_dir = work_dir.display().to_string();

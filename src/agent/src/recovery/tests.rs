@@ -7,11 +7,9 @@ pub(crate) fn recover(work_dir: &str, strict: bool) -> Result<RecoveredState, St
     super::recover(&config, &Path::new(work_dir).join("run"), &storage::Health::default())
 }
 
-fn unpack(archive: &str, name: &str) -> PathBuf {
+fn unpack(archive: &str, root: &std::path::Path) -> PathBuf {
     let archive = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests/captures/cluster/disk").join(archive);
-    let root = std::env::temp_dir().join(format!("mesos-recovery-{name}-{}", std::process::id()));
-    std::fs::create_dir_all(&root).unwrap();
-    let status = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(&root).status().unwrap();
+    let status = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(root).status().unwrap();
     assert!(status.success());
     let work_dir = root.join("var/lib/mesos/agent1");
     let _ = std::os::unix::fs::symlink(
@@ -23,8 +21,9 @@ fn unpack(archive: &str, name: &str) -> PathBuf {
     work_dir
 }
 
-fn check(archive: &str, name: &str) {
-    let work_dir = unpack(archive, name);
+fn check(archive: &str) {
+    let root = tempfile::tempdir().unwrap();
+    let work_dir = unpack(archive, root.path());
     let state = recover(work_dir.to_str().unwrap(), true).unwrap();
     assert!(!state.rebooted);
     let slave = state.slave.unwrap();
@@ -42,35 +41,33 @@ fn check(archive: &str, name: &str) {
     let custom = executors.iter().find(|executor| executor.id.as_str() == "custom").unwrap();
     assert!(!custom.generated_for_command_task);
     assert!(executors.iter().flat_map(|executor| &executor.runs).any(|run| run.completed));
-    std::fs::remove_dir_all(work_dir.ancestors().nth(4).unwrap()).unwrap();
 }
 
 // upstream: SlaveRecoveryTest.RecoverSlaveState
 #[test]
 fn the_work_directory_of_a_genuine_agent_is_understood() {
-    check("agent-work-dir-live.tgz", "live");
+    check("agent-work-dir-live.tgz");
 }
 
 // upstream: SlaveRecoveryTest.RecoverSlaveState
 #[test]
 fn the_work_directory_of_a_genuine_agent_that_recovered_is_understood() {
-    check("agent-work-dir-recovered.tgz", "recovered");
+    check("agent-work-dir-recovered.tgz");
 }
 
 #[test]
 fn a_fresh_work_directory_has_nothing_to_recover() {
-    let root = std::env::temp_dir().join(format!("mesos-recovery-fresh-{}", std::process::id()));
-    std::fs::create_dir_all(&root).unwrap();
+    let temporary = tempfile::tempdir().unwrap();
+    let root = temporary.path().to_owned();
     let state = recover(root.to_str().unwrap(), true).unwrap();
     assert!(state.slave.is_none() && state.old_slaves.is_empty() && !state.rebooted);
-    std::fs::remove_dir_all(root).unwrap();
 }
 
 #[test]
 fn a_link_to_nothing_is_an_error_however_tolerant_the_reader() {
-    let root = std::env::temp_dir().join(format!("mesos-recovery-dangling-{}", std::process::id()));
+    let temporary = tempfile::tempdir().unwrap();
+    let root = temporary.path().join("root");
     std::fs::create_dir_all(root.join("meta/slaves")).unwrap();
     std::os::unix::fs::symlink("/nonexistent/S0", root.join("meta/slaves/latest")).unwrap();
     assert!(recover(root.to_str().unwrap(), false).is_err());
-    std::fs::remove_dir_all(root).unwrap();
 }

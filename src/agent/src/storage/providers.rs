@@ -42,8 +42,8 @@ mod tests {
 
     #[test]
     fn a_registry_is_read_as_it_was_written_last() {
-        let slave = std::env::temp_dir().join(format!("mesos-providers-{}", std::process::id()));
-        std::fs::create_dir_all(&slave).unwrap();
+        let temporary = tempfile::tempdir().unwrap();
+        let slave = temporary.path().to_owned();
         assert_eq!(read(&slave).unwrap(), Registry::default());
         for name in ["a", "b"] {
             let provider = ResourceProvider { name: Some(name.to_owned()), ..ResourceProvider::default() };
@@ -51,6 +51,5 @@ mod tests {
             write(&slave, &registry).unwrap();
             assert_eq!(read(&slave).unwrap(), registry);
         }
-        std::fs::remove_dir_all(&slave).unwrap();
     }
 }

@@ -6,10 +6,8 @@ use agent_core::ids::{ContainerId, ExecutorId, FrameworkId, Pid, SlaveId, TaskId
 use proto::mesos::internal::StatusUpdateRecord;
 use std::os::unix::fs::PermissionsExt;
 
-fn writer(name: &str) -> Writer {
-    let work_dir = std::env::temp_dir().join(format!("mesos-storage-{name}-{}", std::process::id()));
-    std::fs::create_dir_all(&work_dir).unwrap();
-    restarted(work_dir.to_str().unwrap())
+fn writer(work_dir: &tempfile::TempDir) -> Writer {
+    restarted(work_dir.path().to_str().unwrap())
 }
 
 /// The writer of an agent that starts in this directory.
@@ -37,7 +35,8 @@ fn an_update() -> StatusUpdateRecord {
 // upstream: SlaveRecoveryTest.RecoverSlaveState (what is written is what is read)
 #[test]
 fn what_is_written_is_recovered() {
-    let writer = writer("all");
+    let temporary = tempfile::tempdir().unwrap();
+    let writer = writer(&temporary);
     let (slave, framework, run) = (SlaveId::new("S0"), FrameworkId::new("F"), a_run());
     let id = Some(slave.to_proto());
     let info = mesos::SlaveInfo { hostname: "h".to_owned(), id, ..Default::default() };
@@ -83,12 +82,12 @@ fn what_is_written_is_recovered() {
     let run = &executor.runs[0];
     assert!(run.http && run.completed && run.libprocess_pid.is_none());
     assert_eq!(run.tasks[0].records.len(), 2);
-    std::fs::remove_dir_all(&writer.work_dir).unwrap();
 }
 
 #[test]
 fn half_a_record_at_the_end_is_cut_off_and_what_follows_is_read() {
-    let writer = writer("torn");
+    let temporary = tempfile::tempdir().unwrap();
+    let writer = writer(&temporary);
     let run = a_run();
     let record = an_update();
     let append = Write::AppendUpdate { run: run.clone(), task: TaskId::new("T"), record: Box::new(record) };
@@ -103,19 +102,18 @@ fn half_a_record_at_the_end_is_cut_off_and_what_follows_is_read() {
     assert_eq!(records(recover(&writer.work_dir, true).unwrap()), 1);
     writer.write(&append).unwrap();
     assert_eq!(records(recover(&writer.work_dir, true).unwrap()), 2);
-    std::fs::remove_dir_all(&writer.work_dir).unwrap();
 }
 
 #[test]
 fn a_task_with_the_id_of_an_earlier_one_starts_without_updates() {
-    let (writer, run, id) = (writer("reused"), a_run(), TaskId::new("T"));
+    let temporary = tempfile::tempdir().unwrap();
+    let (writer, run, id) = (writer(&temporary), a_run(), TaskId::new("T"));
     let updates = format!("{}/task.updates", paths::task(&writer.meta, &run, &id));
     let task = Box::new(mesos::Task { task_id: id.to_proto(), ..Default::default() });
     writer.write(&Write::AppendUpdate { run: run.clone(), task: id, record: Box::new(an_update()) }).unwrap();
     assert!(Path::new(&updates).exists());
     writer.write(&Write::Task { run, task }).unwrap();
     assert!(!Path::new(&updates).exists());
-    std::fs::remove_dir_all(&writer.work_dir).unwrap();
 }
 
 fn volume(id: &str) -> mesos::Resource {
@@ -137,7 +135,8 @@ fn volume(id: &str) -> mesos::Resource {
 // upstream: PersistentVolumeTest.CreateAndDestroyPersistentVolumes
 #[test]
 fn volumes_follow_the_checkpointed_resources_even_over_a_crash() {
-    let writer = writer("volumes");
+    let temporary = tempfile::tempdir().unwrap();
+    let writer = writer(&temporary);
     let root = Path::new(&writer.work_dir);
     let meta = Path::new(&writer.meta);
     let store = |ids: &[&str]| {
@@ -156,12 +155,12 @@ fn volumes_follow_the_checkpointed_resources_even_over_a_crash() {
     recover(&writer.work_dir, true).unwrap();
     assert!(!exists("b") && exists("c"));
     assert_eq!(recover(&writer.work_dir, true).unwrap().resources, [volume("c")]);
-    std::fs::remove_dir_all(root).unwrap();
 }
 
 #[test]
 fn another_operation_does_not_replace_a_missing_volume_with_an_empty_one() {
-    let writer = writer("missing");
+    let temporary = tempfile::tempdir().unwrap();
+    let writer = writer(&temporary);
     let store = |ids: &[&str]| {
         let resources = ids.iter().map(|id| volume(id)).collect();
         writer.write(&Write::Resources { resources, operations: Vec::new() }).unwrap();
@@ -176,12 +175,12 @@ fn another_operation_does_not_replace_a_missing_volume_with_an_empty_one() {
     store(&["new"]);
     store(&["moved", "new"]);
     assert!(path("moved").is_dir());
-    std::fs::remove_dir_all(&writer.work_dir).unwrap();
 }
 
 #[test]
 fn a_volume_that_cannot_be_deleted_holds_back_only_its_own_reuse() {
-    let writer = writer("undeleted");
+    let temporary = tempfile::tempdir().unwrap();
+    let writer = writer(&temporary);
     let store = |ids: &[&str]| {
         let resources = ids.iter().map(|id| volume(id)).collect();
         writer.write(&Write::Resources { resources, operations: Vec::new() })
@@ -204,12 +203,12 @@ fn a_volume_that_cannot_be_deleted_holds_back_only_its_own_reuse() {
     assert!(path("stuck").is_dir() && !path("stuck/old").exists());
     assert!(path("c/data").exists());
     assert!(!ResourceFiles::new(writer.meta.as_ref()).target.exists());
-    std::fs::remove_dir_all(&writer.work_dir).unwrap();
 }
 
 #[tokio::test]
 async fn whoever_waits_finds_all_that_was_ordered() {
-    let writer = writer("finished");
+    let temporary = tempfile::tempdir().unwrap();
+    let writer = writer(&temporary);
     let (answered, _answers) = tokio::sync::mpsc::unbounded_channel();
     let storage = Storage::start(
         &writer.work_dir,
@@ -227,5 +226,4 @@ async fn whoever_waits_finds_all_that_was_ordered() {
     go_on.send(()).unwrap();
     storage.finished().await;
     assert!(Path::new(&marker).exists());
-    std::fs::remove_dir_all(&writer.work_dir).unwrap();
 }

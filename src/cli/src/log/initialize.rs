@@ -54,12 +54,12 @@ mod tests {
 
     #[test]
     fn an_empty_log_is_initialized_once() {
-        let path = std::env::temp_dir().join(format!("mesos-log-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let path = temporary.path().join("log");
         assert_eq!(initialize(&path), Ok(()));
         assert_eq!(initialize(&path), Err("The log is not empty".to_owned()));
         let (directory, restored) = Directory::open(&path).expect("opens");
         assert_eq!(Replica::new(restored).status(), Status::Voting);
         drop(directory);
-        let _ = std::fs::remove_dir_all(&path);
     }
 }

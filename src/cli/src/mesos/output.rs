@@ -166,3 +166,9 @@ pub fn painted(text: &str, style: Style) -> String {
         text.to_owned()
     }
 }
+
+/// As one word of a shell command.
+pub fn shell_word(text: &str) -> String {
+    // Only a zero byte fails. No argument can contain one, so the word is left out.
+    shlex::try_quote(text).map_or_else(|_| "''".to_owned(), String::from)
+}

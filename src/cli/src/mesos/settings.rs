@@ -159,7 +159,8 @@ pub fn clusters(options: &Options) -> Result<(), Failure> {
 
 pub fn read_secret(path: &Path) -> Result<String, Failure> {
     let bytes = std::fs::read(path).map_err(|error| Failure::of_file(path, &error))?;
-    Ok(stout::text::decode(&bytes).trim_end_matches(['\r', '\n']).to_owned())
+    let text = stout::text::decode(&bytes).map_err(|error| Failure::new(format!("{}: {error}", path.display())))?;
+    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
 }
 
 /// The credential that is not, or not wholly, in the settings file. It is for master and agents
@@ -235,8 +236,10 @@ impl Settings {
     pub async fn masters(&self) -> Result<Vec<Server>, Failure> {
         let mut place = self.place.as_deref().unwrap_or(DEFAULT_MASTER).to_owned();
         if let Some(file) = place.strip_prefix("file://").map(Path::new) {
-            let text = std::fs::read_to_string(file).map_err(|error| Failure::of_file(stout::secrets::address(&file.to_string_lossy()).as_ref(), &error))?;
-            place = text.trim_start_matches('\u{feff}').trim().to_owned();
+            let shown = stout::secrets::address(&file.to_string_lossy());
+            let bytes = std::fs::read(file).map_err(|error| Failure::of_file(shown.as_ref(), &error))?;
+            let text = stout::text::decode(&bytes).map_err(|error| Failure::new(format!("{shown}: {error}")))?;
+            place = text.trim().to_owned();
         }
         if place.starts_with("zk://") {
             return client::candidates::at(&place, &self.master).await;

@@ -26,7 +26,7 @@ pub enum Unavailable {
 }
 
 impl Settings {
-    /// Reads `/_ping` and `/version`. An error status, such as a proxy's 403, shows no outage.
+    /// Reads `/_ping` and `/version`.
     pub async fn ping(&self) -> Result<(), Unavailable> {
         let pinged = tokio::time::timeout(TIMEOUT, ping(&self.docker.socket)).await;
         pinged.unwrap_or(Err(Unavailable::TimedOut))
@@ -42,16 +42,15 @@ impl Settings {
 
 pub(super) async fn is_podman(socket: &str) -> Result<bool, Unavailable> {
     let response = ask(socket, "GET", "/_ping").await?.to_ascii_lowercase();
-    Ok(response.contains("\r\nlibpod-api-version:"))
+    Ok(response.contains(&format!("\r\n{}:", docker::PODMAN_HEADER)))
 }
 
 async fn ping(socket: &str) -> Result<(), Unavailable> {
-    // Podman has no containerd, and its `/version` is expensive.
-    if is_podman(socket).await? {
+    let Some(path) = docker::path_after_ping(is_podman(socket).await?) else {
         return Ok(());
-    }
+    };
 
-    let response = ask(socket, "GET", "/version").await?;
+    let response = ask(socket, "GET", path).await?;
     match response.split_once("\r\n\r\n") {
         Some((_, body)) if docker::lacks_containerd(body.as_bytes()) => {
             Err(Unavailable::Containerd)

@@ -18,8 +18,6 @@ use tokio::sync::watch;
 
 use crate::concurrency::queues::Job;
 
-use super::uri;
-
 /// How a download ended; `None` while it goes on.
 type Done = Option<bool>;
 
@@ -262,7 +260,7 @@ impl State {
 
 /// A unique name that still shows what it is, extension included.
 fn filename(serial: u64, uri: &str) -> String {
-    let base: Vec<char> = uri::basename(uri).unwrap_or_default().chars().collect();
+    let base: Vec<char> = launch::fetcher::basename(uri).unwrap_or_default().chars().collect();
     let shown: String = match base.len() {
         0..=20 => base.iter().collect(),
         length => base.iter().take(10).chain(&['_']).chain(base.iter().skip(length - 10)).collect(),
@@ -274,21 +272,15 @@ fn filename(serial: u64, uri: &str) -> String {
 mod tests {
     use super::*;
 
-    struct Place(PathBuf);
+    struct Place(tempfile::TempDir);
 
     impl Place {
-        fn new(name: &str) -> Place {
-            Place(std::env::temp_dir().join(format!("mesos-fetch-cache-{name}-{}", std::process::id())))
+        fn new() -> Place {
+            Place(tempfile::tempdir().unwrap())
         }
 
         fn cache(&self, capacity: u64) -> Arc<Cache> {
-            Cache::new(&self.0, capacity)
-        }
-    }
-
-    impl Drop for Place {
-        fn drop(&mut self) {
-            let _ = std::fs::remove_dir_all(&self.0);
+            Cache::new(self.0.path(), capacity)
         }
     }
 
@@ -307,12 +299,11 @@ mod tests {
     // upstream: FetcherCacheTest.LocalCached
     #[tokio::test]
     async fn a_second_container_waits_for_the_download_of_the_first() {
-        let place = Place::new("wait");
+        let place = Place::new();
         let cache = place.cache(100);
         let Claim::Download(first) = claim(&cache, "/a/file.tgz", 10) else { panic!() };
         let Claim::Retrieve(mut second) = claim(&cache, "/a/file.tgz", 10) else { panic!() };
         assert_eq!((first.filename().as_str(), second.filename()), ("c1-file.tgz", first.filename()));
-        std::fs::create_dir_all(&place.0).unwrap();
         std::fs::write(&first.path, "0123456789").unwrap();
         first.finish(true);
         assert!(second.ready().await);
@@ -322,7 +313,7 @@ mod tests {
     // upstream: FetcherCacheTest.LocalCachedMissing
     #[tokio::test]
     async fn a_failed_download_is_forgotten_and_tried_again() {
-        let place = Place::new("failed");
+        let place = Place::new();
         let cache = place.cache(100);
         let Claim::Download(first) = claim(&cache, "/a", 10) else { panic!() };
         let Claim::Retrieve(mut second) = claim(&cache, "/a", 10) else { panic!() };
@@ -335,7 +326,7 @@ mod tests {
     // upstream: FetcherCacheTest.SimpleEviction, FetcherCacheTest.RemoveLRUCacheEntries
     #[test]
     fn the_least_recently_used_file_makes_room() {
-        let place = Place::new("evict");
+        let place = Place::new();
         let cache = place.cache(25);
         assert!(download(&cache, "/a", 10) && download(&cache, "/b", 10));
         assert!(matches!(claim(&cache, "/a", 10), Claim::Retrieve(_)));
@@ -347,7 +338,7 @@ mod tests {
     // upstream: FetcherCacheTest.FallbackFromEviction
     #[test]
     fn what_does_not_fit_goes_past_the_cache() {
-        let place = Place::new("full");
+        let place = Place::new();
         let cache = place.cache(15);
         let held = claim(&cache, "/a", 10);
         assert!(matches!(claim(&cache, "/b", 10), Claim::Bypass));
@@ -357,10 +348,10 @@ mod tests {
 
     #[test]
     fn a_cached_file_that_disappeared_is_downloaded_again() {
-        let place = Place::new("gone");
+        let place = Place::new();
         let cache = place.cache(100);
         assert!(download(&cache, "/a", 10));
-        std::fs::remove_file(place.0.join("c1-a")).unwrap();
+        std::fs::remove_file(place.0.path().join("c1-a")).unwrap();
         assert!(matches!(claim(&cache, "/a", 10), Claim::Download(_)));
     }
 

@@ -86,7 +86,8 @@ mod tests {
 
     #[test]
     fn a_running_agent_with_the_same_work_directory_keeps_its_files() {
-        let root = std::env::temp_dir().join(format!("own-cache-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let root = temporary.path().join("root");
         let start = || OwnDirectory::new(&root.join("cache"), &root);
 
         let running = start();
@@ -99,6 +100,5 @@ mod tests {
         lock.unwrap().unlock().unwrap();
         start();
         assert!(!running.path().exists());
-        std::fs::remove_dir_all(root).unwrap();
     }
 }

@@ -144,12 +144,13 @@ impl Fetcher {
         let stall_seconds = self.config.fetcher_stall_timeout.as_nanos() / 1_000_000_000;
         let mut sizes = Sizes::new();
         for uri in missing.await? {
-            let size = match uri::local_path(&uri, &self.config.frameworks_home) {
-                Some(path) => {
+            let size = match self.local_path(&uri) {
+                Err(error) => Err(error),
+                Ok(Some(path)) => {
                     blocking::run(Dependency::file_system(&path), move || size::local(&path))
                         .await?
                 }
-                None => {
+                Ok(None) => {
                     let _slot = self.slot(config).await;
                     size::remote(&uri, &super::surroundings(&self.config), stall_seconds).await
                 }
@@ -157,6 +158,11 @@ impl Fetcher {
             sizes.insert(uri, size);
         }
         Ok(sizes)
+    }
+
+    fn local_path(&self, uri: &str) -> Result<Option<std::path::PathBuf>, String> {
+        let path = launch::fetcher::local_path(uri, Some(&self.config.frameworks_home))?;
+        Ok(path.map(Into::into))
     }
 
     /// Waits until the container may use its servers and file systems.
@@ -172,7 +178,7 @@ impl Fetcher {
             .filter_map(|uri| uri.split_once("://")?.1.split('/').next())
             .collect();
         let paths = uris()
-            .filter_map(|uri| uri::local_path(uri, &self.config.frameworks_home))
+            .filter_map(|uri| self.local_path(uri).ok()?)
             .collect();
         let file_systems = queues::file_systems(&paths).await;
         queues::enter(Queue::Fetch(&format!("{servers:?} {file_systems}"))).await

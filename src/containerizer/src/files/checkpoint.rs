@@ -185,18 +185,12 @@ mod tests {
     use super::*;
     use proto::mesos::SlaveId;
     use std::os::unix::fs::PermissionsExt;
-    use std::path::PathBuf;
-
-    fn directory(name: &str) -> PathBuf {
-        let path = std::env::temp_dir().join(format!("mesos-checkpoint-{name}-{}", std::process::id()));
-        std::fs::create_dir_all(&path).unwrap();
-        path
-    }
 
     // upstream: SlaveStateTest.CheckpointProtobufMessage
     #[test]
     fn a_message_is_read_back_and_no_temporary_file_stays() {
-        let directory = directory("message");
+        let temporary = tempfile::tempdir().unwrap();
+        let directory = temporary.path().to_owned();
         let path = directory.join("a/slave.info");
         let id = SlaveId { value: "S0".to_owned() };
         write_message(&path, &id).unwrap();
@@ -205,30 +199,29 @@ mod tests {
         assert_eq!(read_message::<SlaveId>(&path).unwrap(), Some(id));
         assert_eq!(std::fs::read_dir(directory.join("a")).unwrap().count(), 1);
         assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
-        std::fs::remove_dir_all(directory).unwrap();
     }
 
         #[test]
     fn a_missing_or_empty_file_is_nothing_and_a_torn_one_is_an_error() {
-        let directory = directory("torn");
+        let temporary = tempfile::tempdir().unwrap();
+        let directory = temporary.path().to_owned();
         let path = directory.join("f");
         assert!(read_message::<SlaveId>(&path).unwrap().is_none());
         std::fs::write(&path, []).unwrap();
         assert!(read_message::<SlaveId>(&path).unwrap().is_none());
         std::fs::write(&path, [4, 0, 0, 0, 0x0a]).unwrap();
         assert!(matches!(read_message::<SlaveId>(&path), Err(ReadError::Truncated)));
-        std::fs::remove_dir_all(directory).unwrap();
     }
 
     #[test]
     fn a_partial_last_record_is_reported_with_the_offset_of_the_whole_ones() {
-        let directory = directory("partial");
+        let temporary = tempfile::tempdir().unwrap();
+        let directory = temporary.path().to_owned();
         let path = directory.join("updates");
         let id = SlaveId { value: "S0".to_owned() };
         let mut content = record(&id);
         content.extend([9, 0, 0, 0, 1]);
         std::fs::write(&path, content).unwrap();
         assert_eq!(read_messages::<SlaveId>(&path).unwrap(), Some((vec![id], 8, false)));
-        std::fs::remove_dir_all(directory).unwrap();
     }
 }

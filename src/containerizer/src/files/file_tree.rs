@@ -99,15 +99,16 @@ mod tests {
 
     use super::*;
 
-    fn scratch(name: &str) -> PathBuf {
-        let path = std::env::temp_dir().join(format!("mesos-tree-{name}-{}", std::process::id()));
-        fs::create_dir_all(path.join("tree/inner")).unwrap();
-        path
+    fn scratch() -> tempfile::TempDir {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir_all(root.path().join("tree/inner")).unwrap();
+        root
     }
 
     #[test]
     fn nothing_outside_is_changed_and_the_root_comes_last() {
-        let path = scratch("links");
+        let root = scratch();
+        let path = root.path().to_owned();
         for name in ["outside", "tree/inner/twice"] {
             fs::write(path.join(name), "").unwrap();
         }
@@ -123,18 +124,17 @@ mod tests {
         let expected = ["tree/inner/twice", "tree/inner", "tree"]
             .map(|name| path.join(name).metadata().unwrap().ino());
         assert_eq!(changed.into_inner(), expected);
-        fs::remove_dir_all(path).unwrap();
     }
 
     #[test]
     fn a_tree_that_is_too_deep_is_refused() {
-        let path = scratch("deep");
+        let root = scratch();
+        let path = root.path().to_owned();
         fs::create_dir_all(path.join("d/".repeat(MAX_DEPTH + 1))).unwrap();
         let error = change_all(&Held::trusted(&path).unwrap(), &|_, _| Ok(())).unwrap_err();
         assert_eq!(
             error.to_string(),
             "it has more than 256 levels of directories"
         );
-        fs::remove_dir_all(path).unwrap();
     }
 }

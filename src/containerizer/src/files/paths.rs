@@ -4,6 +4,8 @@
 
 use std::path::{Path, PathBuf};
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 /// The directory of all containers.
 pub fn containers(runtime_dir: &Path) -> PathBuf {
     runtime_dir.join("containers")
@@ -71,9 +73,21 @@ pub const SECRETS: &str = ".secret";
 
 /// The directory of a CSI volume in `parent`. Earlier builds spelled `!'()*~` the other way: theirs is used while it exists.
 pub fn csi_directory(parent: &Path, volume: &str) -> PathBuf {
-    let name = libprocess::http::percent_encode(volume);
-    let escape = |name: String, byte: u8| name.replace(char::from(byte), &format!("%{byte:02X}"));
-    let earlier = parent.join("!'()*\x7f".bytes().fold(name.replace("%7E", "~"), escape));
-    let current = parent.join(name);
+    const EARLIER: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+    let earlier = parent.join(utf8_percent_encode(volume, EARLIER).to_string());
+    let current = parent.join(libprocess::http::percent_encode(volume));
     if earlier != current && !current.exists() && earlier.exists() { earlier } else { current }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_csi_volume_keeps_the_directory_of_an_earlier_build() {
+        let parent = tempfile::tempdir().unwrap();
+        let directory = || super::csi_directory(parent.path(), "a-_.!'()*~\x7f/%7Eé");
+        assert_eq!(directory(), parent.path().join("a-_.!'()*%7E\x7f%2F%257E%C3%A9"));
+        let earlier = parent.path().join("a-_.%21%27%28%29%2A~%7F%2F%257E%C3%A9");
+        std::fs::create_dir(&earlier).unwrap();
+        assert_eq!(directory(), earlier);
+    }
 }

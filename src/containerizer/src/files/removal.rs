@@ -75,7 +75,8 @@ mod tests {
 
     #[test]
     fn what_is_mounted_in_a_volume_keeps_its_files() {
-        let root = std::env::temp_dir().join(format!("mesos-removal-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let root = temporary.path().join("root");
         let (share, volume) = (root.join("share"), root.join("volume"));
         fs::create_dir_all(&share).unwrap();
         fs::write(share.join("file"), "").unwrap();
@@ -93,6 +94,5 @@ mod tests {
             assert_eq!(volume.exists(), stays);
             remove(&volume).unwrap();
         }
-        fs::remove_dir_all(root).unwrap();
     }
 }

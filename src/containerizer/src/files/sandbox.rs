@@ -276,11 +276,11 @@ mod tests {
 
     #[test]
     fn an_older_sandbox_stays_when_the_next_one_cannot_be_made() {
-        let directory = std::env::temp_dir().join(format!("mesos-sandbox-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let directory = temporary.path().join("directory");
         super::make(&directory, None).unwrap();
         std::fs::write(directory.join("stdout"), "said").unwrap();
         assert!(super::make(&directory, Some("no-such-user")).is_err());
         assert_eq!(std::fs::read(directory.join("stdout")).unwrap(), b"said");
-        std::fs::remove_dir_all(directory).unwrap();
     }
 }

@@ -190,9 +190,8 @@ mod tests {
     #[test]
     fn the_last_writer_is_checked_by_its_one_descriptor() {
         let pid = std::process::id() as i32;
-        let temporary = std::env::temp_dir().canonicalize().unwrap();
-        let directory = temporary.join(format!("mesos-writer-{pid}"));
-        fs::create_dir_all(&directory).unwrap();
+        let temporary = tempfile::tempdir().unwrap();
+        let directory = temporary.path().canonicalize().unwrap();
         let location = Location::of(&mounts::table().unwrap(), &directory).unwrap();
 
         let first = fs::File::create(directory.join("first")).unwrap();
@@ -207,7 +206,6 @@ mod tests {
         drop(first);
         assert!(!writer.can_still_write(&location));
         assert!(find_writers(&[pid], &both).unwrap()[0].is_some());
-        fs::remove_dir_all(directory).unwrap();
     }
 
     #[test]

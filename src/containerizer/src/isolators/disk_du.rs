@@ -298,8 +298,8 @@ mod tests {
     // upstream: DiskQuotaEnforcement.DiskUsageExceedsQuota
     #[tokio::test]
     async fn a_sandbox_beyond_its_quota_is_told() {
-        let sandbox = std::env::temp_dir().join(format!("mesos-du-{}", std::process::id()));
-        std::fs::create_dir_all(&sandbox).unwrap();
+        let temporary = tempfile::tempdir().unwrap();
+        let sandbox = temporary.path().to_owned();
         std::fs::write(sandbox.join("file"), vec![1; 2 << 20]).unwrap();
         let id = ContainerId::top_level("c");
         let isolator = DiskDu::new(
@@ -318,13 +318,13 @@ mod tests {
         let usage = isolator.usage(&id, 1, &Processes::default()).unwrap();
         assert_eq!(usage.disk_limit_bytes, Some(1 << 20));
         assert!(usage.disk_used_bytes > Some(2 << 20));
-        std::fs::remove_dir_all(sandbox).unwrap();
     }
 
     /// A sandbox with 1 MB, and a volume `data` in it that holds 2 MB; what is known once both were measured, and whether the
     /// container was told to end.
-    async fn measured(name: &str, volume: &str) -> (ResourceStatistics, bool) {
-        let sandbox = std::env::temp_dir().join(format!("mesos-du-{name}-{}", std::process::id()));
+    async fn measured(volume: &str) -> (ResourceStatistics, bool) {
+        let temporary = tempfile::tempdir().unwrap();
+        let sandbox = temporary.path().join("sandbox");
         std::fs::create_dir_all(sandbox.join("data")).unwrap();
         std::fs::write(sandbox.join("data/file"), vec![1; 2 << 20]).unwrap();
         let id = ContainerId::top_level("c");
@@ -350,7 +350,6 @@ mod tests {
         });
         let usage = usage.await.expect("both are measured");
         let told = tokio::time::timeout(Duration::ZERO, limited).await.is_ok();
-        std::fs::remove_dir_all(sandbox).unwrap();
         (usage, told)
     }
 
@@ -359,7 +358,7 @@ mod tests {
     async fn what_is_in_a_volume_does_not_count_for_the_sandbox() {
         let volume = r#"{"name":"disk","type":"SCALAR","scalar":{"value":10},"disk":{
             "persistence":{"id":"v"},"volume":{"container_path":"data","mode":"RW"}}}"#;
-        let (usage, told) = measured("volume", volume).await;
+        let (usage, told) = measured(volume).await;
         assert!(usage.disk_used_bytes < Some(1 << 20), "{usage:?}");
         assert!(!told);
     }
@@ -368,7 +367,7 @@ mod tests {
     async fn a_disk_that_is_mounted_sets_its_own_limit() {
         let volume = r#"{"name":"disk","type":"SCALAR","scalar":{"value":1},"disk":{
             "source":{"type":"MOUNT","mount":{"root":"/"}},"persistence":{"id":"v"},"volume":{"container_path":"data","mode":"RW"}}}"#;
-        let (usage, told) = measured("mount", volume).await;
+        let (usage, told) = measured(volume).await;
         assert!(usage.disk_statistics.iter().any(|one| one.used_bytes > one.limit_bytes), "{usage:?}");
         assert!(!told);
     }

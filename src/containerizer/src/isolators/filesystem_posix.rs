@@ -246,7 +246,8 @@ mod tests {
     // upstream: LinuxFilesystemIsolatorTest.ROOT_PersistentVolumeWithoutRootFilesystem
     #[test]
     fn a_volume_appears_in_the_sandbox_and_goes_when_it_is_not_needed() {
-        let root = std::env::temp_dir().join(format!("mesos-volumes-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let root = temporary.path().join("root");
         let sandbox = root.join("sandbox");
         let stored = root.join("volumes/roles/a b/id1");
         std::fs::create_dir_all(&sandbox).unwrap();
@@ -258,7 +259,6 @@ mod tests {
         assert_eq!(std::fs::read_dir(&sandbox).unwrap().count(), 1);
         update(&at(&root), &sandbox, &now, &[]).unwrap();
         assert_eq!(std::fs::read_dir(&sandbox).unwrap().count(), 0);
-        std::fs::remove_dir_all(root).unwrap();
     }
 
     #[test]

@@ -77,7 +77,8 @@ mod tests {
 
     #[test]
     fn links_of_an_image_stay_in_the_image() {
-        let rootfs = std::env::temp_dir().join(format!("mesos-within-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let rootfs = temporary.path().join("rootfs");
         std::fs::create_dir_all(rootfs.join("a")).unwrap();
         symlink("/etc", rootfs.join("absolute")).unwrap();
         symlink("../../../../etc", rootfs.join("a/relative")).unwrap();
@@ -87,6 +88,5 @@ mod tests {
         assert_eq!(within("/a/relative/../x").unwrap(), rootfs.join("x"));
         assert_eq!(within("/new/../../b").unwrap(), rootfs.join("b"));
         assert!(within("/loop/x").is_err());
-        std::fs::remove_dir_all(rootfs).unwrap();
     }
 }

@@ -163,7 +163,8 @@ mod tests {
     // upstream: VolumeSandboxPathIsolatorTest.SharedParentTypeVolume
     #[test]
     fn a_directory_of_the_parent_appears_in_the_sandbox_and_nothing_outside_of_it_does() {
-        let root = std::env::temp_dir().join(format!("sandbox-path-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let root = temporary.path().join("root");
         let own = root.join("containers/b");
         std::fs::create_dir_all(&own).unwrap();
         prepared(&own, "shared", "seen").unwrap();
@@ -172,6 +173,5 @@ mod tests {
             assert!(prepared(&own, path, container_path).unwrap_err().ends_with("leaves the sandbox"));
         }
         assert_eq!(prepared(&own, "/x", "y").unwrap_err(), "Path '/x' in SANDBOX_PATH volume is absolute");
-        std::fs::remove_dir_all(root).unwrap();
     }
 }

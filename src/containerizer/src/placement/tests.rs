@@ -21,13 +21,15 @@ fn volume(id: &str, path: &str) -> Resource {
 
 /// A work directory with one sandbox.
 struct Scene {
+    _directory: tempfile::TempDir,
     root: PathBuf,
     config: ContainerConfig,
 }
 
 impl Scene {
-    fn new(name: &str, resources: &[Resource]) -> Scene {
-        let root = std::env::temp_dir().join(format!("placement-{name}-{}", std::process::id()));
+    fn new(resources: &[Resource]) -> Scene {
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path().to_owned();
         fs::create_dir_all(root.join("sandbox")).unwrap();
         for volume in resources {
             fs::create_dir_all(crate::volume_path(&root, volume).unwrap()).unwrap();
@@ -37,7 +39,11 @@ impl Scene {
             resources: resources.to_vec(),
             ..ContainerConfig::default()
         };
-        Scene { root, config }
+        Scene {
+            _directory: directory,
+            root,
+            config,
+        }
     }
 
     fn site(&self) -> Site<'_> {
@@ -56,12 +62,6 @@ impl Scene {
         let path = self.root.join(path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, "").unwrap();
-    }
-}
-
-impl Drop for Scene {
-    fn drop(&mut self) {
-        fs::remove_dir_all(&self.root).unwrap();
     }
 }
 
@@ -104,7 +104,7 @@ fn a_volume_hides_no_file_and_no_other_volume() {
         ("null", "a/\0"),
         ("free", "other/data"),
     ];
-    let scene = Scene::new("hides", &paths.map(|(id, path)| volume(id, path)));
+    let scene = Scene::new(&paths.map(|(id, path)| volume(id, path)));
     scene.add_file("sandbox/filled/file");
     scene.add_file("sandbox/a/file");
     let placed = executor::at_launch(&scene.site(), &[]).unwrap();
@@ -133,7 +133,7 @@ fn an_absolute_path_covers_the_images_files_and_must_last_as_long_as_the_contain
         ("task", "/srv"),
     ];
     let volumes = paths.map(|(id, path)| volume(id, path));
-    let mut scene = Scene::new("image", &volumes);
+    let mut scene = Scene::new(&volumes);
     scene.add_file("image/etc/passwd");
     scene.add_file("image/bin");
     std::os::unix::fs::symlink("/proc", scene.root.join("image/link")).unwrap();
@@ -152,7 +152,7 @@ fn an_absolute_path_covers_the_images_files_and_must_last_as_long_as_the_contain
 #[test]
 fn two_tasks_of_a_group_can_have_the_same_path() {
     let volumes = [volume("a", "data"), volume("b", "data")];
-    let mut scene = Scene::new("group", &volumes);
+    let mut scene = Scene::new(&volumes);
     scene.config.executor_info = Some(ExecutorInfo {
         r#type: Some(executor_info::Type::Default as i32),
         ..ExecutorInfo::default()
@@ -167,7 +167,7 @@ fn two_tasks_of_a_group_can_have_the_same_path() {
 fn after_a_restart_a_task_has_only_the_volumes_that_it_was_started_with() {
     let paths = [("late", "db/data"), ("twin", "data"), ("linked", "data")];
     let volumes = paths.map(|(id, path)| volume(id, path));
-    let scene = Scene::new("restart", &[]);
+    let scene = Scene::new(&[]);
     let source = crate::volume_path(&scene.root, &volumes[2]).unwrap();
     std::os::unix::fs::symlink(source, scene.root.join("sandbox/data")).unwrap();
     let placed = executor::after_restart(&scene.site(), &volumes).unwrap();
@@ -189,7 +189,7 @@ fn what_would_fail_an_update_only_keeps_the_tasks_volume_out() {
         ("lost", "lost"),
     ];
     let volumes = paths.map(|(id, path)| volume(id, path));
-    let scene = Scene::new("update", &volumes[..3]);
+    let scene = Scene::new(&volumes[..3]);
     scene.add_file("sandbox/filled/file");
     let placed = executor::at_update(&scene.site(), Vec::new(), &volumes).unwrap();
 
@@ -203,7 +203,7 @@ fn what_would_fail_an_update_only_keeps_the_tasks_volume_out() {
 #[test]
 fn a_volume_can_take_the_path_of_one_that_the_same_update_removes() {
     let next = [volume("next", "data")];
-    let scene = Scene::new("successor", &next);
+    let scene = Scene::new(&next);
     std::os::unix::fs::symlink("/earlier", scene.root.join("sandbox/data")).unwrap();
 
     let placed = executor::at_update(&scene.site(), Vec::new(), &next).unwrap();
@@ -220,7 +220,7 @@ fn a_volume_can_take_the_path_of_one_that_the_same_update_removes() {
 #[test]
 fn an_admission_survives_an_update_in_progress_and_a_refusal_leaves_nothing() {
     let (refused, other_path) = ([volume("shared", "/a")], [volume("shared", "b")]);
-    let scene = Scene::new("pending", &refused);
+    let scene = Scene::new(&refused);
     let placed = executor::at_update(&scene.site(), Vec::new(), &refused).unwrap();
     assert!(executor::kept(placed.clone(), &other_path, false).is_empty());
 
@@ -236,7 +236,7 @@ fn an_admission_survives_an_update_in_progress_and_a_refusal_leaves_nothing() {
 
 #[test]
 fn only_files_outside_lost_and_found_are_data() {
-    let scene = Scene::new("contents", &[]);
+    let scene = Scene::new(&[]);
     let volume = scene.root.join("volume");
     let has_files = || contents::has_files(&volume).ok();
     assert_eq!(has_files(), None);

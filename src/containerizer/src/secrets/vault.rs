@@ -202,7 +202,8 @@ impl VaultResolver {
             .await
             .map_err(|error| failed(&error.to_string()))?
             .map_err(|error| failed(&stout::strerror(&error)))?;
-        let token = stout::text::decode(&bytes).trim().to_owned();
+        let text = stout::text::decode(&bytes).map_err(|error| failed(&error.to_string()))?;
+        let token = text.trim().to_owned();
         if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(failed("the file must contain one token and nothing else"));
         }

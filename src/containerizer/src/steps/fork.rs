@@ -316,12 +316,11 @@ mod tests {
 
     #[test]
     fn a_process_is_in_the_checkpoints_of_the_agent_before_it_is_in_the_runtime_directory() {
-        let directory = std::env::temp_dir().join(format!("mesos-pids-{}", std::process::id()));
-        std::fs::create_dir_all(&directory).unwrap();
+        let temporary = tempfile::tempdir().unwrap();
+        let directory = temporary.path().to_owned();
         let (forked, no_directory) = (directory.join("forked.pid"), directory.join("file"));
         std::fs::write(&no_directory, "").unwrap();
         record_pid(7, Some(&forked), &no_directory).unwrap_err();
         assert_eq!(std::fs::read_to_string(forked).unwrap(), "7");
-        std::fs::remove_dir_all(directory).unwrap();
     }
 }

@@ -1,5 +1,4 @@
 use std::convert::Infallible;
-use std::path::PathBuf;
 
 use http_body_util::{BodyExt, Full};
 use tokio::io::AsyncReadExt;
@@ -9,11 +8,9 @@ use super::*;
 
 const OK: &[(&str, &str)] = &[("grpc-status", "0")];
 
-fn listen() -> (PathBuf, UnixListener) {
-    let (process, thread) = (std::process::id(), std::thread::current().id());
-    let path = std::env::temp_dir().join(format!("mesos-csi-{process}-{thread:?}"));
-    let _ = std::fs::remove_file(&path);
-    let listener = UnixListener::bind(&path).unwrap();
+fn listen() -> (tempfile::TempPath, UnixListener) {
+    let socket = tempfile::Builder::new().make(|path| UnixListener::bind(path));
+    let (listener, path) = socket.unwrap().into_parts();
     (path, listener)
 }
 
@@ -49,7 +46,6 @@ async fn result(
             .await
     });
     let result = call(&path, "/a.B/C", &()).await;
-    std::fs::remove_file(path).unwrap();
     result.map_err(|status| (status.code, status.message))
 }
 
@@ -137,5 +133,4 @@ async fn a_call_that_is_given_up_closes_its_connection() {
         .await
         .is_ok();
     assert!(closed);
-    std::fs::remove_file(path).unwrap();
 }

@@ -28,12 +28,13 @@ pub fn local_source<'a>(
 fn read_file(path: &str) -> Result<String, String> {
     let bytes = std::fs::read(path).map_err(|error| stout::strerror(&error))?;
     // The mark tells the parser that Apache Mesos could not read the file.
-    let mark = if stout::text::is_plain(&bytes) {
-        ""
-    } else {
+    let mark = if stout::text::has_mark(&bytes) {
         "\u{feff}"
+    } else {
+        ""
     };
-    Ok(format!("{mark}{}", stout::text::decode(&bytes)))
+    let text = stout::text::decode(&bytes).map_err(|error| error.to_string())?;
+    Ok(format!("{mark}{text}"))
 }
 
 /// The flags of this process, or `all_errors` of its arguments and environment if `load` fails.

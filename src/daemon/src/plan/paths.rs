@@ -79,7 +79,8 @@ mod tests {
 
     #[test]
     fn an_audit_log_needs_a_directory_that_exists_or_is_created_for_the_log() {
-        let missing = std::env::temp_dir().join(format!("daemon-paths-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let missing = temporary.path().join("missing");
         let path = missing.join("audit").display().to_string();
         let error = check_audit_log(&path, &LoggingFlags::defaults()).unwrap_err();
         assert_eq!(

@@ -57,7 +57,8 @@ mod tests {
 
     #[test]
     fn the_second_pass_follows_no_link_and_continues_after_a_tree_that_is_too_deep() {
-        let root = std::env::temp_dir().join(format!("mesos-remains-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let root = temporary.path().join("root");
         let (tree, outside) = (root.join("tree"), root.join("outside"));
         for directory in [tree.join("a"), tree.join("deep/b"), outside.clone()] {
             fs::create_dir_all(&directory).unwrap();
@@ -68,6 +69,5 @@ mod tests {
         remove_remains(&tree, 2);
         assert_eq!(fs::read_dir(&tree).unwrap().count(), 1);
         assert!(tree.join("deep/b/file").exists() && outside.join("file").exists());
-        fs::remove_dir_all(root).unwrap();
     }
 }

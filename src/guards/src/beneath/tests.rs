@@ -5,23 +5,22 @@ use super::*;
 
 /// `inside` is a task's; `outside` has one file, `a`.
 struct Scratch {
-    root: PathBuf,
+    _root: tempfile::TempDir,
     inside: PathBuf,
     outside: PathBuf,
     held: Held,
 }
 
 impl Scratch {
-    fn new(name: &str) -> Scratch {
-        let root =
-            std::env::temp_dir().join(format!("mesos-beneath-{name}-{}", std::process::id()));
-        let (inside, outside) = (root.join("inside"), root.join("outside"));
+    fn new() -> Scratch {
+        let root = tempfile::tempdir().unwrap();
+        let (inside, outside) = (root.path().join("inside"), root.path().join("outside"));
         std::fs::create_dir_all(&inside).unwrap();
         std::fs::create_dir_all(&outside).unwrap();
         std::fs::write(outside.join("a"), "private").unwrap();
         Scratch {
             held: Held::trusted(&inside).unwrap(),
-            root,
+            _root: root,
             inside,
             outside,
         }
@@ -38,15 +37,9 @@ impl Scratch {
     }
 }
 
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.root);
-    }
-}
-
 #[test]
 fn reading_follows_links_that_end_inside_and_writing_follows_none() {
-    let scratch = Scratch::new("read");
+    let scratch = Scratch::new();
     scratch
         .held
         .append("file", 0o644)
@@ -76,7 +69,7 @@ fn reading_follows_links_that_end_inside_and_writing_follows_none() {
 
 #[test]
 fn links_are_resolved_only_while_they_stay_inside() {
-    let scratch = Scratch::new("resolve");
+    let scratch = Scratch::new();
     scratch.held.make_directories("releases/1").unwrap();
     let links = [
         ("current", "./releases/1"),
@@ -104,7 +97,7 @@ fn links_are_resolved_only_while_they_stay_inside() {
 
 #[test]
 fn hard_links_and_fifos_are_not_opened() {
-    let scratch = Scratch::new("special");
+    let scratch = Scratch::new();
     std::fs::hard_link(scratch.outside.join("a"), scratch.inside.join("hard")).unwrap();
     nix::unistd::mkfifo(&scratch.inside.join("fifo"), Mode::S_IRWXU).unwrap();
     for name in ["hard", "fifo"] {
@@ -115,7 +108,7 @@ fn hard_links_and_fifos_are_not_opened() {
 
 #[test]
 fn what_is_held_stays_when_its_name_becomes_a_link() {
-    let scratch = Scratch::new("swap");
+    let scratch = Scratch::new();
     let directory = scratch.held.make_directories("d").unwrap();
     std::fs::rename(scratch.inside.join("d"), scratch.inside.join("moved")).unwrap();
     symlink(&scratch.outside, scratch.inside.join("d")).unwrap();
@@ -126,7 +119,7 @@ fn what_is_held_stays_when_its_name_becomes_a_link() {
 
 #[test]
 fn no_sequence_of_operations_and_links_reaches_outside() {
-    let scratch = Scratch::new("random");
+    let scratch = Scratch::new();
     let targets = [
         scratch.outside.clone(),
         scratch.outside.join("a"),

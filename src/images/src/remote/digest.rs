@@ -25,8 +25,8 @@ impl Hasher {
 
     pub fn verify(self, digest: &str) -> Result<(), String> {
         let found = match self {
-            Hasher::Sha256(hasher) => hex(&hasher.finalize()),
-            Hasher::Sha512(hasher) => hex(&hasher.finalize()),
+            Hasher::Sha256(hasher) => hex::encode(hasher.finalize()),
+            Hasher::Sha512(hasher) => hex::encode(hasher.finalize()),
         };
         let expected = digest.split_once(':').map(|(_, hex)| hex).unwrap_or_default();
         if found == expected { Ok(()) } else { Err(format!("What was received for '{digest}' has another digest: {found}")) }
@@ -67,11 +67,7 @@ pub fn verify_bytes(bytes: &[u8], digest: &str) -> Result<(), String> {
 
 /// SHA-256, in hexadecimal digits.
 pub fn of(bytes: &[u8]) -> String {
-    hex(&Sha256::digest(bytes))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(bytes))
 }
 
 #[cfg(test)]
@@ -80,12 +76,12 @@ mod tests {
 
     #[test]
     fn another_content_is_noticed() {
-        let path = std::env::temp_dir().join(format!("mesos-digest-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let path = temporary.path().join("file");
         std::fs::write(&path, "abc").unwrap();
         let digest = "sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
         assert_eq!(verify(&path, digest), Ok(()));
         std::fs::write(&path, "abd").unwrap();
         assert!(verify(&path, digest).is_err() && verify(&path, "md5:1").is_err());
-        std::fs::remove_file(path).unwrap();
     }
 }

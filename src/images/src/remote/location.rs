@@ -1,5 +1,6 @@
 //! Which registry has an image, and under which names.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use proto::docker::spec::ImageReference;
 
 /// Refuses a `--docker_registry` that nothing can be fetched from.
@@ -82,15 +83,15 @@ pub fn in_mirror(mirror: &str, name: &str) -> String {
 
 /// Keeps a `?`, `#` or `%` in a name from changing what a URL means. Valid names stay as they are.
 pub fn as_url_path(name: &str) -> String {
-    let mut path = String::new();
-    for byte in name.bytes() {
-        if byte.is_ascii_alphanumeric() || b"/:._-+=".contains(&byte) {
-            path.push(byte.into());
-        } else {
-            path += &format!("%{byte:02X}");
-        }
-    }
-    path
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'/')
+        .remove(b':')
+        .remove(b'.')
+        .remove(b'_')
+        .remove(b'-')
+        .remove(b'+')
+        .remove(b'=');
+    utf8_percent_encode(name, ENCODED).to_string()
 }
 
 /// Another name for a repository of the default registry, which may be a mirror of Docker Hub.

@@ -133,9 +133,8 @@ mod tests {
 
     use super::*;
 
-    fn create_store(name: &str) -> PathBuf {
-        let name = format!("mesos-neighbors-{name}-{}", std::process::id());
-        let store = std::env::temp_dir().join(name);
+    fn create_store(parent: &tempfile::TempDir) -> PathBuf {
+        let store = parent.path().join("store");
         for directory in ["layers", "gc"] {
             fs::create_dir_all(store.join(directory)).unwrap();
         }
@@ -154,7 +153,8 @@ mod tests {
 
     #[test]
     fn a_neighbor_counts_until_this_agent_restarts() {
-        let store = create_store("restart");
+        let parent = tempfile::tempdir().unwrap();
+        let store = create_store(&parent);
         let first = join(&store);
         assert!(is_alone(&first));
 
@@ -165,25 +165,25 @@ mod tests {
 
         drop(first);
         assert!(is_alone(&join(&store)));
-        fs::remove_dir_all(store).unwrap();
     }
 
     #[test]
     fn a_store_that_is_created_again_is_locked_again() {
-        let store = create_store("again");
+        let parent = tempfile::tempdir().unwrap();
+        let store = create_store(&parent);
         let first = join(&store);
         fs::remove_dir_all(&store).unwrap();
-        create_store("again");
+        create_store(&parent);
 
         first.announce().unwrap();
         assert!(File::open(&store).unwrap().try_lock().is_err());
         assert!(!is_alone(&join(&store)));
-        fs::remove_dir_all(store).unwrap();
     }
 
     #[test]
     fn a_cleaner_at_work_is_no_neighbor_and_delays_nobody() {
-        let store = create_store("cleaner");
+        let parent = tempfile::tempdir().unwrap();
+        let store = create_store(&parent);
         let cleaner = [&store, &store.join("layers")].map(|path| Directory::open(path).unwrap());
         cleaner.iter().for_each(|held| held.0.lock().unwrap());
         let agent = join(&store);
@@ -193,6 +193,5 @@ mod tests {
         agent.announce().unwrap();
         assert!(File::open(&store).unwrap().try_lock().is_err());
         assert!(!is_alone(&join(&store)));
-        fs::remove_dir_all(store).unwrap();
     }
 }

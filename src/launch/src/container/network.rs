@@ -146,7 +146,8 @@ mod tests {
 
     #[test]
     fn a_file_that_is_a_link_in_an_image_is_replaced_and_one_in_a_directory_outside_is_refused() {
-        let root = std::env::temp_dir().join(format!("mesos-network-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let root = temporary.path().join("root");
         let (image, outside) = (root.join("image"), root.join("outside"));
         std::fs::create_dir_all(image.join("etc")).unwrap();
         std::fs::create_dir_all(&outside).unwrap();
@@ -158,6 +159,5 @@ mod tests {
         std::os::unix::fs::symlink(&outside, image.join("etc")).unwrap();
         assert!(mount_point(&image, "/etc/hosts").unwrap_err().0.ends_with("leads out of the root file system"));
         assert_eq!(std::fs::read_to_string(outside.join("hosts")).unwrap(), "kept");
-        std::fs::remove_dir_all(root).unwrap();
     }
 }

@@ -22,6 +22,9 @@ pub fn download(
     let uri = uri.trim_start();
     basename(uri)?;
     if let Some(path) = local_path(uri, frameworks_home)? {
+        if !uri.ends_with(&path) {
+            crate::info!("Prepended Mesos frameworks home to relative path, making it: '{path}'");
+        }
         return copy(&path, to);
     }
     if is_net(uri) { with_curl(uri, to, stall_timeout) } else { with_hadoop(uri, to) }

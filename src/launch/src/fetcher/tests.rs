@@ -3,35 +3,28 @@
 use super::*;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
 use std::process::Command;
 
-struct Sandbox(PathBuf);
-
-impl Drop for Sandbox {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
+struct Sandbox(tempfile::TempDir);
 
 impl Sandbox {
-    fn new(name: &str) -> Sandbox {
-        let path = std::env::temp_dir().join(format!("fetcher-{name}-{}", std::process::id()));
-        fs::create_dir_all(path.join("sandbox")).unwrap();
-        Sandbox(path)
+    fn new() -> Sandbox {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir_all(root.path().join("sandbox")).unwrap();
+        Sandbox(root)
     }
 
     fn path(&self, name: &str) -> String {
-        self.0.join(name).to_string_lossy().into_owned()
+        self.0.path().join(name).to_string_lossy().into_owned()
     }
 
     fn write(&self, name: &str, text: &str) -> String {
-        fs::write(self.0.join(name), text).unwrap();
+        fs::write(self.0.path().join(name), text).unwrap();
         self.path(name)
     }
 
     fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.0.join("sandbox").join(name)).unwrap()
+        fs::read_to_string(self.0.path().join("sandbox").join(name)).unwrap()
     }
 
     /// Runs with items in JSON without the braces of `FetcherInfo`.
@@ -45,7 +38,7 @@ impl Sandbox {
 // upstream: FetcherTest.FileURI, FetcherTest.CustomOutputFileSubdirectory
 #[test]
 fn a_file_is_copied_to_its_name_or_to_the_one_that_is_asked_for() {
-    let sandbox = Sandbox::new("copy");
+    let sandbox = Sandbox::new();
     let source = sandbox.write("source", "text");
     sandbox.fetch(&format!(r#"{{"uri":{{"value":"file://{source}"}},"action":"BYPASS_CACHE"}}"#)).unwrap();
     assert_eq!(sandbox.read("source"), "text");
@@ -56,24 +49,24 @@ fn a_file_is_copied_to_its_name_or_to_the_one_that_is_asked_for() {
 
 #[test]
 fn an_executable_gets_its_bits() {
-    let sandbox = Sandbox::new("executable");
+    let sandbox = Sandbox::new();
     let source = sandbox.write("source", "text");
     let item = format!(r#"{{"uri":{{"value":"{source}","executable":true}},"action":"BYPASS_CACHE"}}"#);
     sandbox.fetch(&item).unwrap();
-    let mode = fs::metadata(sandbox.0.join("sandbox/source")).unwrap().permissions().mode();
+    let mode = fs::metadata(sandbox.0.path().join("sandbox/source")).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o755);
 }
 
 // upstream: FetcherTest.ExtractTar, FetcherTest.ExtractGzipFile
 #[test]
 fn archives_are_unpacked_unless_told_otherwise() {
-    let sandbox = Sandbox::new("extract");
+    let sandbox = Sandbox::new();
     sandbox.write("content", "packed");
     let tar = sandbox.path("x.tar.gz");
     let packed = Command::new("tar").args(["-C", &sandbox.path(""), "-czf", &tar, "content"]).status().unwrap();
     assert!(packed.success());
     sandbox.fetch(&format!(r#"{{"uri":{{"value":"{tar}","extract":false}},"action":"BYPASS_CACHE"}}"#)).unwrap();
-    assert!(!sandbox.0.join("sandbox/content").exists());
+    assert!(!sandbox.0.path().join("sandbox/content").exists());
     sandbox.fetch(&format!(r#"{{"uri":{{"value":"{tar}"}},"action":"BYPASS_CACHE"}}"#)).unwrap();
     assert_eq!(sandbox.read("content"), "packed");
 
@@ -86,7 +79,7 @@ fn archives_are_unpacked_unless_told_otherwise() {
 
 #[test]
 fn a_compressed_file_from_the_cache_gets_the_name_of_its_uri_or_output_file() {
-    let sandbox = Sandbox::new("cached-gzip");
+    let sandbox = Sandbox::new();
     let packed = Command::new("gzip").arg("-c").arg(sandbox.write("content", "packed")).output().unwrap();
     let gz = sandbox.path("prices.csv.gz");
     fs::write(&gz, packed.stdout).unwrap();
@@ -95,14 +88,14 @@ fn a_compressed_file_from_the_cache_gets_the_name_of_its_uri_or_output_file() {
         let uri = format!(r#"{{"value":"{gz}"{output}}}"#);
         sandbox.fetch(&format!(r#"{{"uri":{uri},"action":"DOWNLOAD_AND_CACHE","cache_filename":"c1-prices.csv.gz"}}"#)).unwrap();
         assert_eq!(sandbox.read(name), "packed");
-        fs::remove_file(sandbox.0.join("sandbox").join(name)).unwrap();
+        fs::remove_file(sandbox.0.path().join("sandbox").join(name)).unwrap();
     }
 }
 
 // upstream: FetcherTest.UNZIP_ExtractInvalidFile
 #[test]
 fn a_broken_archive_is_an_error() {
-    let sandbox = Sandbox::new("broken");
+    let sandbox = Sandbox::new();
     let tar = sandbox.write("x.tgz", "this is no archive");
     let error = sandbox.fetch(&format!(r#"{{"uri":{{"value":"{tar}"}},"action":"BYPASS_CACHE"}}"#)).unwrap_err();
     assert!(error.starts_with(&format!("Failed to fetch '{tar}': Failed to extract archive '")), "{error}");
@@ -110,14 +103,14 @@ fn a_broken_archive_is_an_error() {
 
 #[test]
 fn a_file_that_is_not_there_is_an_error() {
-    let sandbox = Sandbox::new("absent");
+    let sandbox = Sandbox::new();
     let error = sandbox.fetch(r#"{"uri":{"value":"/absent/x"},"action":"BYPASS_CACHE"}"#).unwrap_err();
     assert_eq!(error, "Failed to fetch '/absent/x': cp failed with status: 256");
 }
 
 #[test]
 fn a_cached_file_is_downloaded_once() {
-    let sandbox = Sandbox::new("cache");
+    let sandbox = Sandbox::new();
     let source = sandbox.write("source", "first");
     let item = |action: &str| format!(r#"{{"uri":{{"value":"{source}"}},"action":"{action}","cache_filename":"c1"}}"#);
     sandbox.fetch(&item("DOWNLOAD_AND_CACHE")).unwrap();
@@ -142,7 +135,7 @@ fn http_is_fetched_and_its_refusals_are_told() {
             peer.write_all(format!("HTTP/1.1 {answer}").as_bytes()).unwrap();
         }
     });
-    let sandbox = Sandbox::new("http");
+    let sandbox = Sandbox::new();
     let uri = format!("http://127.0.0.1:{port}/a/file");
     let item = format!(r#"{{"uri":{{"value":"{uri}"}},"action":"BYPASS_CACHE"}}"#);
     sandbox.fetch(&item).unwrap();

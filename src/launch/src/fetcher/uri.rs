@@ -12,7 +12,7 @@ pub fn basename(uri: &str) -> Result<String, String> {
             let path = uri.get(index + 3..).unwrap_or_default();
             match path.find('/') {
                 Some(slash) if path.len() > slash + 1 => Ok(path.rsplit('/').next().unwrap_or_default().to_owned()),
-                _ => Err(format!("Malformed URI (missing path): {uri}")),
+                _ => Err(format!("Malformed URI (missing path): {}", stout::secrets::uri(uri))),
             }
         }
         _ => Ok(uri.trim_end_matches('/').rsplit('/').next().unwrap_or_default().to_owned()),
@@ -22,11 +22,10 @@ pub fn basename(uri: &str) -> Result<String, String> {
 /// The path of a local file; nothing for a URI of another host.
 pub fn local_path(uri: &str, frameworks_home: Option<&str>) -> Result<Option<String>, String> {
     let (path, is_file_uri) = match uri.strip_prefix("file://") {
-        Some(path) => (path, true),
+        Some(path) => (path.strip_prefix("localhost").unwrap_or(path), true),
         None if uri.contains("://") => return Ok(None),
         None => (uri, false),
     };
-    let path = path.strip_prefix("localhost").unwrap_or(path);
     if path.starts_with('/') {
         return Ok(Some(path.to_owned()));
     }
@@ -34,11 +33,7 @@ pub fn local_path(uri: &str, frameworks_home: Option<&str>) -> Result<Option<Str
         return Err("File URI only supports absolute paths".to_owned());
     }
     match frameworks_home.filter(|home| !home.is_empty()) {
-        Some(home) => {
-            let path = format!("{}/{path}", home.trim_end_matches('/'));
-            crate::info!("Prepended Mesos frameworks home to relative path, making it: '{path}'");
-            Ok(Some(path))
-        }
+        Some(home) => Ok(Some(format!("{}/{path}", home.trim_end_matches('/')))),
         None => Err("A relative path was passed for the resource but the Mesos framework home was not specified. \
                      Please either provide this config option or avoid using a relative path"
             .to_owned()),
@@ -72,6 +67,7 @@ mod tests {
         assert_eq!(local_path("file://localhost/a/b", None), Ok(Some("/a/b".to_owned())));
         assert_eq!(local_path("/a/b", None), Ok(Some("/a/b".to_owned())));
         assert_eq!(local_path("a", Some("/home")), Ok(Some("/home/a".to_owned())));
+        assert_eq!(local_path("localhost/a", Some("/home")), Ok(Some("/home/localhost/a".to_owned())));
         assert_eq!(local_path("http://h/a", None), Ok(None));
         assert_eq!(local_path("file://a/b", None), Err("File URI only supports absolute paths".to_owned()));
         assert!(local_path("a", None).is_err());

@@ -1,4 +1,4 @@
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Instant;
 
 use linux::process::Stat;
@@ -7,10 +7,6 @@ use super::*;
 
 fn shell(script: &str) -> Call {
     Call::new("sh").args(["-c", script])
-}
-
-fn scratch(name: &str) -> PathBuf {
-    std::env::temp_dir().join(format!("mesos-program-{name}-{}", std::process::id()))
 }
 
 fn until(what: &str, mut condition: impl FnMut() -> bool) {
@@ -45,7 +41,8 @@ fn until_killed(pids: &str) {
 
 #[test]
 fn a_script_needs_no_first_line_and_a_missing_program_is_still_an_error() {
-    let path = scratch("script");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("script");
     // Written by another process: a descriptor that a concurrent fork inherits would make the file busy.
     shell(r#"echo 'echo "$1"' >"$0" && chmod +x "$0""#)
         .args([&path])
@@ -109,7 +106,8 @@ fn endless_output_is_an_error_that_does_not_quote_it() {
 
 #[test]
 fn a_timeout_kills_children_orphans_and_other_sessions() {
-    let path = scratch("timeout");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("timeout");
     let script = r#"setsid sleep 600 & orphan=$(sleep 600 >/dev/null & echo $!); echo $$ $! $orphan >"$0"; wait"#;
     let waiting = Waiting::start(
         shell(script)
@@ -124,7 +122,8 @@ fn a_timeout_kills_children_orphans_and_other_sessions() {
 
 #[test]
 fn sigterm_comes_first_if_there_is_a_grace_period() {
-    let path = scratch("grace");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("grace");
     let script = r#"trap 'echo terminated >"$0"; exit' TERM; (trap '' TERM; exec sh -c 'echo $PPID $$ >"$0"; exec sleep 600' "$0") & wait"#;
     let call = shell(script)
         .args([&path])
@@ -139,7 +138,8 @@ fn sigterm_comes_first_if_there_is_a_grace_period() {
 
 #[test]
 fn a_dropped_call_is_killed_and_reaped() {
-    let path = scratch("dropped");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("dropped");
     let waiting =
         Waiting::start(shell(r#"sleep 600 & echo $$ $! >"$0"; wait"#).args([&path])).unwrap();
     let pids = line_in(&path);
@@ -149,12 +149,12 @@ fn a_dropped_call_is_killed_and_reaped() {
 
 #[test]
 fn a_daemon_that_holds_the_pipes_survives_and_can_still_print() {
-    let (go, done) = (scratch("go"), scratch("done"));
+    let directory = tempfile::tempdir().unwrap();
+    let (go, done) = (directory.path().join("go"), directory.path().join("done"));
     let daemon = r#"until [ -e "$0" ]; do sleep 0.05; done; head -c 300000 /dev/zero && echo more >&2 && echo alive >"$1""#;
     let call = shell(&format!("echo started; ({daemon}) &")).args([&go, &done]);
     let output = call.timeout(Duration::from_secs(600)).run();
     std::fs::write(&go, "").unwrap();
     assert_eq!(output.unwrap().text(), "started\n");
     assert_eq!(line_in(&done), "alive\n");
-    std::fs::remove_file(go).unwrap();
 }

@@ -18,13 +18,13 @@ struct Container {
     _stderr: PipeWriter,
     log: File,
     socket: PathBuf,
+    _directory: tempfile::TempDir,
     program: JoinHandle<Result<(), String>>,
 }
 
-fn start(name: &str, flags: SwitchboardFlags) -> Container {
-    let path = std::env::temp_dir().join(format!("switchboard-{name}-{}", std::process::id()));
-    let (socket, log) = (path.with_extension("socket"), path.with_extension("log"));
-    let _ = std::fs::remove_file(&socket);
+fn start(flags: SwitchboardFlags) -> Container {
+    let directory = tempfile::tempdir().unwrap();
+    let (socket, log) = (directory.path().join("socket"), directory.path().join("log"));
     let log = File::options().read(true).write(true).create(true).truncate(true).open(log).unwrap();
     let (stdin, to) = std::io::pipe().unwrap();
     let (out, stdout) = std::io::pipe().unwrap();
@@ -37,7 +37,7 @@ fn start(name: &str, flags: SwitchboardFlags) -> Container {
         let _never = never;
         server.run()
     });
-    Container { stdin, stdout: Some(stdout), _stderr: stderr, log, socket, program }
+    Container { stdin, stdout: Some(stdout), _stderr: stderr, log, socket, _directory: directory, program }
 }
 
 impl Container {
@@ -102,7 +102,7 @@ fn until(mut stream: &UnixStream, end: &str) -> String {
 // upstream: IOSwitchboardServerTest.RedirectLog, IOSwitchboardServerTest.AttachOutput
 #[test]
 fn output_goes_to_the_log_and_to_all_clients_until_the_container_ends() {
-    let mut container = start("output", SwitchboardFlags::defaults());
+    let mut container = start(SwitchboardFlags::defaults());
     let clients = [container.attach_output(), container.attach_output()];
     for client in &clients {
         let head = until(client, "\r\n\r\n");
@@ -120,7 +120,7 @@ fn output_goes_to_the_log_and_to_all_clients_until_the_container_ends() {
 // upstream: IOSwitchboardServerTest.AttachInput
 #[test]
 fn one_client_writes_to_the_container_and_its_answer_must_be_acknowledged() {
-    let mut container = start("input", SwitchboardFlags::defaults());
+    let mut container = start(SwitchboardFlags::defaults());
     let writer = container.attach_input();
     record(&writer, &data("aGVsbG8="));
     let mut read = [0; 5];
@@ -144,7 +144,7 @@ fn one_client_writes_to_the_container_and_its_answer_must_be_acknowledged() {
 #[test]
 fn output_waits_for_the_first_client_if_it_is_to() {
     let flags = SwitchboardFlags { wait_for_connection: true, ..SwitchboardFlags::defaults() };
-    let mut container = start("waits", flags);
+    let mut container = start(flags);
     container.stdout.as_mut().unwrap().write_all(b"early").unwrap();
     let client = container.attach_output();
     until(&client, "ZWFybHk=");

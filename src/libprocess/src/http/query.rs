@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 /// A `%` that two hexadecimal digits do not follow. The text is what a client sees.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("Malformed % escape in '{text}': '{escape}'")]
@@ -64,17 +66,17 @@ fn hex(digit: &u8) -> Option<u8> {
 
 /// Encodes everything but letters, digits and `-_.!'()*` and DEL, as Apache Mesos does in names of directories and metrics.
 pub fn percent_encode(text: &str) -> String {
-    use std::fmt::Write as _;
-    let mut out = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'!' | b'\''..=b'*' | 0x7f => out.push(byte.into()),
-            _ => {
-                let _ = write!(out, "%{byte:02X}");
-            }
-        }
-    }
-    out
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'_')
+        .remove(b'.')
+        .remove(b'!')
+        .remove(b'\'')
+        .remove(b'(')
+        .remove(b')')
+        .remove(b'*')
+        .remove(0x7f);
+    utf8_percent_encode(text, ENCODED).to_string()
 }
 
 /// The parameters of a query string; the last of several equal names counts.
@@ -117,6 +119,14 @@ impl Query {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_names_of_stored_directories_do_not_change() {
+        let text = "azAZ09 !\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~\0\n\x7fé";
+        let stored = "azAZ09%20!%22%23%24%25%26'()*%2B%2C-.%2F%3A%3B%3C%3D%3E%3F%40\
+                      %5B%5C%5D%5E_%60%7B%7C%7D%7E%00%0A\x7f%C3%A9";
+        assert_eq!(percent_encode(text), stored);
+    }
 
     // upstream: HTTPTest.Encode
     #[test]

@@ -8,30 +8,23 @@ use std::time::{Duration, Instant};
 use super::*;
 
 /// A directory with the files of a cgroup, as text.
-struct Files(PathBuf);
+struct Files(tempfile::TempDir);
 
 impl Files {
-    fn new(name: &str, files: &[(&str, &str)]) -> Files {
-        let root = std::env::temp_dir().join(format!("mesos-cgroups-{name}-{}", std::process::id()));
-        std::fs::create_dir_all(&root).unwrap();
+    fn new(files: &[(&str, &str)]) -> Files {
+        let root = tempfile::tempdir().unwrap();
         for (file, content) in files {
-            std::fs::write(root.join(file), content).unwrap();
+            std::fs::write(root.path().join(file), content).unwrap();
         }
         Files(root)
     }
 
     fn cgroup(&self, version: Version) -> Cgroup {
-        Cgroup::new(self.0.clone(), version)
+        Cgroup::new(self.0.path().to_owned(), version)
     }
 
     fn text(&self, file: &str) -> String {
-        std::fs::read_to_string(self.0.join(file)).unwrap()
-    }
-}
-
-impl Drop for Files {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
+        std::fs::read_to_string(self.0.path().join(file)).unwrap()
     }
 }
 
@@ -63,13 +56,13 @@ fn controllers_are_found_where_they_are_mounted() {
 
 #[test]
 fn version_2_has_what_its_root_lists_and_what_every_cgroup_can() {
-    let root = Files::new("root", &[("cgroup.controllers", "cpuset cpu io memory pids\n")]);
-    let found = hierarchies(&[("cgroup2", "/view", "rw"), ("cgroup", "/old", "rw,freezer")], Some(&root.0));
+    let root = Files::new(&[("cgroup.controllers", "cpuset cpu io memory pids\n")]);
+    let found = hierarchies(&[("cgroup2", "/view", "rw"), ("cgroup", "/old", "rw,freezer")], Some(root.0.path()));
     for controller in ["cpu", "memory", "blkio", "freezer", "cpuacct"] {
         assert_eq!(found.find(controller).map(|hierarchy| hierarchy.version), Some(Version::V2), "{controller}");
     }
     assert_eq!(found.find("net_cls"), None);
-    assert_eq!(found.find("cpu").unwrap().path, root.0);
+    assert_eq!(found.find("cpu").unwrap().path, root.0.path());
 }
 
 #[test]
@@ -91,22 +84,22 @@ fn a_failed_write_of_a_limit_keeps_its_errno() {
 #[test]
 fn pressure_of_version_2_comes_from_its_counters() {
     let stat = "workingset_refault_anon 24\nworkingset_refault_file 1000\n";
-    let files = Files::new("pressure", &[("memory.events", "low 9\nhigh 2\nmax 5\noom 1\n"), ("memory.stat", stat)]);
+    let files = Files::new(&[("memory.events", "low 9\nhigh 2\nmax 5\noom 1\n"), ("memory.stat", stat)]);
     let count = |level| Pressure::listen(&files.cgroup(Version::V2), level).unwrap().count().unwrap();
     assert_eq!(PressureLevel::ALL.map(count), [7, 2, 1]);
 }
 
 #[test]
 fn version_2_hands_controllers_down_to_the_containers() {
-    let root = Files::new("enable", &[("cgroup.controllers", "cpu memory\n"), ("cgroup.subtree_control", "memory\n")]);
-    std::fs::create_dir_all(root.0.join("mesos")).unwrap();
-    std::fs::write(root.0.join("mesos/cgroup.subtree_control"), "").unwrap();
-    let found = hierarchies(&[], Some(&root.0));
-    let prepared = found.prepare(&root.0, "cpu", "mesos");
+    let root = Files::new(&[("cgroup.controllers", "cpu memory\n"), ("cgroup.subtree_control", "memory\n")]);
+    std::fs::create_dir_all(root.0.path().join("mesos")).unwrap();
+    std::fs::write(root.0.path().join("mesos/cgroup.subtree_control"), "").unwrap();
+    let found = hierarchies(&[], Some(root.0.path()));
+    let prepared = found.prepare(root.0.path(), "cpu", "mesos");
     if nix::unistd::geteuid().is_root() {
         prepared.unwrap();
         assert_eq!((root.text("cgroup.subtree_control"), root.text("mesos/cgroup.subtree_control")), ("+cpu".into(), "+cpu".into()));
-        let absent = found.prepare(&root.0, "net_cls", "mesos").unwrap_err().to_string();
+        let absent = found.prepare(root.0.path(), "net_cls", "mesos").unwrap_err().to_string();
         assert!(absent.starts_with("'net_cls' is not available"), "{absent}");
     } else {
         assert!(matches!(prepared, Err(PrepareError::NotRoot)));
@@ -116,7 +109,7 @@ fn version_2_hands_controllers_down_to_the_containers() {
 #[test]
 fn processor_limits_of_version_2_mean_the_same() {
     let stat = "usage_usec 3500000\nuser_usec 2000000\nsystem_usec 1500000\nnr_periods 4\nnr_throttled 3\nthrottled_usec 2500000\n";
-    let files = Files::new("cpu", &[("cpu.weight", "100"), ("cpu.max", "max 100000"), ("cpu.stat", stat)]);
+    let files = Files::new(&[("cpu.weight", "100"), ("cpu.max", "max 100000"), ("cpu.stat", stat)]);
     let cgroup = files.cgroup(Version::V2);
     let period = Duration::from_millis(100);
     for (shares, weight) in [(2, "1"), (102, "10"), (1024, "100"), (262_144, "10000"), (0, "1")] {
@@ -125,13 +118,13 @@ fn processor_limits_of_version_2_mean_the_same() {
     }
     // Docker gave one CPU the weight 39 or 100.
     for (weight, expected) in [("39", "79"), ("100", "174")] {
-        let docker = Files::new("docker", &[("cpu.weight", weight)]);
+        let docker = Files::new(&[("cpu.weight", weight)]);
         let cgroup = docker.cgroup(Version::V2);
         Cpu(&cgroup).set_docker_shares(1024).unwrap();
         assert_eq!(docker.text("cpu.weight"), weight);
 
         // The scale is remembered in such an attribute, which needs CAP_SYS_ADMIN.
-        if crate::attributes::write(&docker.0, c"trusted.mesos.test", 1).is_err() {
+        if crate::attributes::write(docker.0.path(), c"trusted.mesos.test", 1).is_err() {
             eprintln!("SKIPPED: trusted attributes are not allowed here");
             continue;
         }
@@ -150,7 +143,7 @@ fn processor_limits_of_version_2_mean_the_same() {
 #[test]
 fn memory_limits_of_version_2_mean_the_same() {
     let stat = "anon 10\nfile 20\nfile_mapped 5\nunevictable 0\n";
-    let files = Files::new("memory", &[
+    let files = Files::new(&[
         ("memory.low", "0"), ("memory.max", "max"), ("memory.swap.max", "max"), ("memory.current", "30\n"),
         ("memory.swap.current", "7\n"), ("memory.peak", "31\n"), ("memory.stat", stat),
     ]);
@@ -174,21 +167,21 @@ fn memory_limits_of_version_2_mean_the_same() {
 #[test]
 fn running_out_of_memory_is_seen_in_the_events_of_version_2() {
     let own_limit = |local, all| {
-        let files = Files::new("events", &[("memory.events.local", local), ("memory.events", all)]);
+        let files = Files::new(&[("memory.events.local", local), ("memory.events", all)]);
         events::killed_at_own_limit(&files.cgroup(Version::V2), &[])
     };
     assert!(!own_limit("oom 1\n", "oom 1\noom_kill 0\n"), "nobody was killed");
     assert!(!own_limit("oom 0\noom_kill 1\n", "oom 0\noom_kill 1\n"), "the machine ran out");
     assert!(!own_limit("oom 0\n", "oom 1\noom_kill 1\n"), "a cgroup below ran out");
     assert!(own_limit("oom 1\n", "oom 1\noom_kill 1\n"));
-    let owner = Files::new("owner", &[("memory.events.local", "oom 0\n"), ("memory.events", "oom 1\noom_kill 1\n")]);
-    let sharer = Files::new("sharer", &[("memory.events.local", "oom 1\n")]);
+    let owner = Files::new(&[("memory.events.local", "oom 0\n"), ("memory.events", "oom 1\noom_kill 1\n")]);
+    let sharer = Files::new(&[("memory.events.local", "oom 1\n")]);
     assert!(events::killed_at_own_limit(&owner.cgroup(Version::V2), &[sharer.cgroup(Version::V2)]), "a copy of the limit was reached");
 }
 
 #[test]
 fn disks_of_version_2_are_counted_as_those_of_version_1() {
-    let files = Files::new("io", &[("io.stat", "7:0 8:16 rbytes=10 wbytes=20 rios=1 wios=2 dbytes=40 dios=4 cost.vrate=1.5\n")]);
+    let files = Files::new(&[("io.stat", "7:0 8:16 rbytes=10 wbytes=20 rios=1 wios=2 dbytes=40 dios=4 cost.vrate=1.5\n")]);
     let read = |file| Blkio(&files.cgroup(Version::V2)).counters(file).unwrap();
     let values = |file| read(file).iter().map(|counter| counter.value).collect::<Vec<_>>();
     assert_eq!(values("blkio.throttle.io_service_bytes"), [10, 20, 40, 70, 70]);
@@ -198,7 +191,7 @@ fn disks_of_version_2_are_counted_as_those_of_version_1() {
 
 #[test]
 fn a_file_that_lies_is_an_error_and_not_a_zero() {
-    let files = Files::new("lies", &[("memory.current", "many\n"), ("cgroup.procs", "12\nx\n")]);
+    let files = Files::new(&[("memory.current", "many\n"), ("cgroup.procs", "12\nx\n")]);
     let cgroup = files.cgroup(Version::V2);
     assert!(Memory(&cgroup).usage().unwrap_err().to_string().ends_with("unexpected 'many'"));
     assert!(cgroup.processes().is_err());
@@ -208,7 +201,7 @@ fn a_file_that_lies_is_an_error_and_not_a_zero() {
 #[test]
 fn disks_are_read_by_device_and_operation() {
     let text = "8:0 Read 4096\n8:0 Discard 0\n8:16 7\nTotal 4096\n";
-    let files = Files::new("blkio", &[("blkio.x", text), ("blkio.y", "8:0 Sleep 1\n")]);
+    let files = Files::new(&[("blkio.x", text), ("blkio.y", "8:0 Sleep 1\n")]);
     let cgroup = files.cgroup(Version::V1);
     let found = Blkio(&cgroup).counters("blkio.x").unwrap();
     let device = |minor| Some(Device { major: 8, minor });

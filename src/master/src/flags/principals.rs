@@ -18,7 +18,7 @@ pub enum Invalid {
 /// Parses `ID=PRINCIPAL` entries that commas or line ends separate. Names may be quoted, and `#` at the start of a word begins a comment.
 pub fn parse(text: &str) -> Result<BTreeMap<String, String>, Invalid> {
     let mut assigned = BTreeMap::new();
-    for line in text.trim_start_matches('\u{feff}').split(['\n', '\r']) {
+    for line in text.split(['\n', '\r']) {
         let mut rest = line;
         loop {
             rest = rest.trim_start_matches(|c: char| c == ',' || c.is_whitespace());
@@ -86,7 +86,7 @@ mod tests {
     #[test]
     fn a_saved_file_reads_like_the_plain_list() {
         assert_eq!(
-            parse("\u{feff}a = x\r\n\r\nb=y\r\n").unwrap(),
+            parse("a = x\r\n\r\nb=y\r\n").unwrap(),
             parse("a=x,b=y").unwrap()
         );
     }

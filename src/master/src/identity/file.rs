@@ -26,12 +26,14 @@ impl IdFile {
 
     /// An ID beside an empty replica is that of a deleted log, and is removed.
     pub fn load(&self, replica_is_empty: bool) -> io::Result<Option<RegistryId>> {
-        let text = match fs::read_to_string(self.path()) {
+        let bytes = match fs::read(self.path()) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             _ if replica_is_empty => return fs::remove_file(self.path()).map(|()| None),
-            text => text?,
+            bytes => bytes?,
         };
-        let id = RegistryId::try_from(text.trim_start_matches('\u{feff}').trim().to_owned());
+        let text = stout::text::decode(&bytes)
+            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+        let id = RegistryId::try_from(text.trim().to_owned());
         id.map(Some)
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
     }

@@ -43,7 +43,8 @@ fn the_files_of_an_unknown_machine_are_not_checked_but_its_flags_are() {
 
 #[test]
 fn planning_creates_nothing() {
-    let root = std::env::temp_dir().join(format!("master-plan-{}", std::process::id()));
+    let temporary = tempfile::tempdir().unwrap();
+    let root = temporary.path().join("root");
     let flags = [
         "work_dir=ROOT/work",
         "log_dir=ROOT/log",

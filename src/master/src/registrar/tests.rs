@@ -1,4 +1,4 @@
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use libprocess::{Config, Node};
 use master_core::Event;
@@ -10,20 +10,6 @@ use state_store::{LogConfig, LogStorage, State};
 
 use super::*;
 use crate::shell::Input;
-
-struct Directory(PathBuf);
-
-impl Directory {
-    fn new() -> Self {
-        Self(std::env::temp_dir().join(format!("registrar-{}", uuid::Uuid::new_v4())))
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
 
 async fn storage(path: &Path) -> (Node, Storage) {
     let node = Node::bind(Config::loopback()).await.expect("a node");
@@ -65,8 +51,8 @@ async fn recovered(registrar: &Registrar, id: &str) -> (mpsc::Receiver<Input>, R
 // upstream: RegistrarTest.Admit
 #[tokio::test]
 async fn the_next_term_reads_what_the_last_one_stored() {
-    let directory = Directory::new();
-    let (_node, storage) = storage(&directory.0).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (_node, storage) = storage(directory.path()).await;
     let registrar = Registrar::new(storage, None);
     let (mut inbox, first) = recovered(&registrar, "first").await;
     assert_eq!(first, Registry::default());
@@ -102,8 +88,8 @@ async fn entries(log: &Log) -> (Vec<usize>, usize) {
 
 #[tokio::test]
 async fn single_changes_are_written_as_differences_with_a_whole_registry_now_and_then() {
-    let directory = Directory::new();
-    let (_node, storage) = storage(&directory.0).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (_node, storage) = storage(directory.path()).await;
     let Storage::Log { log, .. } = storage.clone() else { unreachable!("a log") };
     let registrar = Registrar::new(storage, None);
     let (mut inbox, _) = recovered(&registrar, "first").await;
@@ -123,8 +109,8 @@ async fn single_changes_are_written_as_differences_with_a_whole_registry_now_and
 // upstream: RegistrarTest.Abort
 #[tokio::test]
 async fn a_store_after_another_writer_took_the_log_ends_the_master() {
-    let directory = Directory::new();
-    let (_node, storage) = storage(&directory.0).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (_node, storage) = storage(directory.path()).await;
     let Storage::Log { log, .. } = storage.clone() else { unreachable!("a log") };
     let registrar = Registrar::new(storage, None);
     let (mut inbox, _) = recovered(&registrar, "first").await;
@@ -148,10 +134,10 @@ async fn a_store_after_another_writer_took_the_log_ends_the_master() {
 
 #[tokio::test]
 async fn a_leader_that_leads_no_longer_stops_asking_for_votes() {
-    let directory = Directory::new();
+    let directory = tempfile::tempdir().unwrap();
     let node = Node::bind(Config::loopback()).await.expect("a node");
     // The other two replicas never come.
-    let config = LogConfig { path: directory.0.clone(), quorum: 2, auto_initialize: true };
+    let config = LogConfig { path: directory.path().to_owned(), quorum: 2, auto_initialize: true };
     let log = Log::start(node, config).await.expect("opens");
     let hour = stout::Duration::from_hours(1);
     let registrar = Registrar::new(Storage::Log { log, fetch_timeout: hour, store_timeout: hour }, None);

@@ -85,16 +85,26 @@ fn quoted(text: &str, otherwise: &str) -> String {
     }
 }
 
+async fn read_file(path: &str) -> Result<String, Error> {
+    let failed = |cause: String| {
+        let shown = quoted(path, "the master's file");
+        Error::Invalid(format!("cannot read {shown}: {cause}"))
+    };
+    let read = tokio::fs::read(path).await;
+    let bytes = read.map_err(|error| failed(error.to_string()))?;
+    match encoding_rs::UTF_8.decode(&bytes) {
+        (text, _, false) if !text.contains('\0') => Ok(text.into_owned()),
+        _ => Err(failed("it is not text in UTF-8".to_owned())),
+    }
+}
+
 impl Masters {
     pub async fn parse(text: &str) -> Result<Self, Error> {
         let text = match text.trim().strip_prefix("file://") {
-            Some(path) => tokio::fs::read_to_string(path).await.map_err(|error| {
-                let shown = quoted(path, "the master's file");
-                Error::Invalid(format!("cannot read {shown}: {error}"))
-            })?,
+            Some(path) => read_file(path).await?,
             None => text.to_owned(),
         };
-        let text = text.trim_start_matches('\u{feff}').trim();
+        let text = text.trim();
         if text.starts_with("zk://") {
             #[cfg(not(feature = "zookeeper"))]
             return Err(super::missing_feature("zookeeper"));

@@ -51,8 +51,8 @@ fn check_previous_secrets(flag: &str, value: &str, target: Option<Release>, repo
 
 fn check_acl_names(value: &str, target: Release, report: &mut Report) {
     let text = match file_in(value) {
-        Some(path) => stout::text::decode(&std::fs::read(path).unwrap_or_default()),
-        None => stout::text::decode(value.as_bytes()),
+        Some(path) => stout::text::of_file(std::fs::read(path)).unwrap_or_default(),
+        None => value.to_owned(),
     };
     let Ok(written) = stout::flags::json::parse(&text) else {
         return;

@@ -1,6 +1,6 @@
 //! A master: its registry and its place among the others.
 
-use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use daemon::forks::Daemon;
@@ -136,29 +136,21 @@ async fn check_registry(path: &Path, rollback_to: Option<Release>, report: &mut 
     }
 }
 
-/// A directory for nobody else, that goes away with this.
-struct Temporary(PathBuf);
-
-impl Temporary {
-    /// Fails if there is anything of that name: it may be somebody's trap.
-    fn new() -> std::io::Result<Temporary> {
-        let path = std::env::temp_dir().join(format!("mesos-preflight-{}", std::process::id()));
-        std::fs::DirBuilder::new().mode(0o700).create(&path)?;
-        Ok(Temporary(path))
-    }
-}
-
-impl Drop for Temporary {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
+/// Fails if there is anything of that name: it may be somebody's trap.
+fn private_directory() -> std::io::Result<tempfile::TempDir> {
+    tempfile::Builder::new()
+        .prefix(&format!("mesos-preflight-{}", std::process::id()))
+        .rand_bytes(0)
+        .permissions(std::fs::Permissions::from_mode(0o700))
+        .tempdir()
 }
 
 /// The registry as this replica alone knows it, read from a copy: the log is its master's.
 async fn read_copy(path: &Path) -> Result<Contents, String> {
     let mut last = String::new();
     for _ in 0..COPIES {
-        let copy = Temporary::new().and_then(|copy| copy_files(path, &copy.0).map(|()| copy));
+        let copy =
+            private_directory().and_then(|copy| copy_files(path, copy.path()).map(|()| copy));
         let copy = copy.map_err(|error| {
             format!(
                 "it cannot be copied to {}: {}",
@@ -167,7 +159,7 @@ async fn read_copy(path: &Path) -> Result<Contents, String> {
             )
         })?;
         // A copy of a log that is just written may not fit together.
-        match read(copy.0.clone()).await {
+        match read(copy.path().to_owned()).await {
             Ok(registry) => return Ok(registry),
             Err(text) => last = text,
         }

@@ -108,12 +108,5 @@ fn check_containers(config: &Config, host: &[Mount], work_dir: &Path, report: &m
 
 /// As one word of a shell command.
 pub fn quote(path: &Path) -> String {
-    let text = path.to_string_lossy();
-    if text
-        .chars()
-        .all(|character| character.is_ascii_alphanumeric() || "/._-".contains(character))
-    {
-        return text.into_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
+    cli::mesos::output::shell_word(&path.to_string_lossy())
 }

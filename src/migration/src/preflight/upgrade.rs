@@ -153,7 +153,7 @@ pub(super) fn check_credentials(given: &BTreeMap<String, String>, report: &mut R
         };
         let text =
             std::fs::read(value.strip_prefix("file://").unwrap_or(value)).unwrap_or_default();
-        let text = stout::text::decode(&text);
+        let text = stout::text::decode_lossy(&text);
         if text.split_whitespace().count() >= 2 && !text.trim_start().starts_with(['{', '[']) {
             report.problem(format!("--{name} is not JSON: Mesos 1.11 dropped the text format of credentials. Convert the file; older releases accept JSON too"));
         }

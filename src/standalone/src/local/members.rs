@@ -150,8 +150,8 @@ fn helpers_beside_this_program() -> Option<String> {
 mod tests {
     use super::*;
 
-    fn cluster(name: &str) -> ClusterFlags {
-        let work_dir = std::env::temp_dir().join(format!("local-{name}-{}", std::process::id()));
+    fn cluster(parent: &tempfile::TempDir) -> ClusterFlags {
+        let work_dir = parent.path().join("work");
         ClusterFlags {
             work_dir: work_dir.to_string_lossy().into_owned(),
             port: 1,
@@ -161,7 +161,8 @@ mod tests {
 
     #[test]
     fn the_members_share_the_environment_but_not_ports_and_directories() {
-        let flags = cluster("flags");
+        let parent = tempfile::tempdir().unwrap();
+        let flags = cluster(&parent);
         let environment = environment(BTreeMap::from(
             [
                 ("MESOS_PORT", "9"),
@@ -190,7 +191,8 @@ mod tests {
 
     #[test]
     fn the_master_forwards_reads_to_agents_unless_a_variable_says_otherwise() {
-        let flags = cluster("proxy");
+        let parent = tempfile::tempdir().unwrap();
+        let flags = cluster(&parent);
         let has_proxy = |environment| {
             let (master, _) = master_flags(&flags, &environment).unwrap();
             master.security.agent_proxy
@@ -203,7 +205,8 @@ mod tests {
 
     #[test]
     fn a_bad_variable_of_a_member_is_told_with_the_members_kind() {
-        let flags = cluster("bad");
+        let parent = tempfile::tempdir().unwrap();
+        let flags = cluster(&parent);
         let environment = BTreeMap::from([("MESOS_QUORUM".to_owned(), "x".to_owned())]);
         let error = master_flags(&flags, &environment)
             .err()

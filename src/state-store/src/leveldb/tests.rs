@@ -9,23 +9,6 @@ use super::*;
 
 pub mod power;
 
-/// A directory that goes with the test.
-struct Directory(PathBuf);
-
-impl Directory {
-    fn new() -> Self {
-        let path = std::env::temp_dir().join(format!("state-store-{}", uuid::Uuid::new_v4()));
-        fs::create_dir_all(&path).expect("a temporary directory");
-        Self(path)
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
-
 struct Opened {
     storage: Storage,
     done: Receiver<Result<Ticket, StorageError>>,
@@ -99,9 +82,9 @@ fn filled(path: &Path, positions: u64, size: usize) -> String {
 
 #[test]
 fn what_was_stored_is_there_after_a_restart_and_what_was_deleted_is_not() {
-    let directory = Directory::new();
-    filled(&directory.0, 100, 50_000);
-    let (log, restored) = open(&directory.0).expect("opens");
+    let directory = tempfile::tempdir().unwrap();
+    filled(directory.path(), 100, 50_000);
+    let (log, restored) = open(directory.path()).expect("opens");
     let replica = replica(restored);
     assert_eq!((replica.status(), replica.promised(), replica.ending()), (Status::Voting, 3, 99));
     assert!(replica.action(0).is_none() && replica.action(84).is_none() && replica.action(85).is_some());
@@ -111,12 +94,12 @@ fn what_was_stored_is_there_after_a_restart_and_what_was_deleted_is_not() {
 
 #[test]
 fn a_directory_is_opened_once() {
-    let directory = Directory::new();
-    let (log, _) = open(&directory.0).expect("opens");
-    let error = open(&directory.0).err().expect("is in use").to_string();
-    assert!(error.contains(&directory.0.display().to_string()), "{error}");
+    let directory = tempfile::tempdir().unwrap();
+    let (log, _) = open(directory.path()).expect("opens");
+    let error = open(directory.path()).err().expect("is in use").to_string();
+    assert!(error.contains(&directory.path().display().to_string()), "{error}");
     log.close();
-    assert!(open(&directory.0).is_ok());
+    assert!(open(directory.path()).is_ok());
 }
 
 fn files(path: &Path) -> BTreeMap<String, Vec<u8>> {
@@ -149,9 +132,9 @@ fn live(path: &Path) -> (BTreeMap<String, Vec<u8>>, String) {
 
 #[test]
 fn a_flipped_bit_in_any_file_is_an_error_that_names_the_file_or_changes_nothing() {
-    let directory = Directory::new();
-    let (pristine, expected) = live(&directory.0);
-    let copy = directory.0.join("damaged");
+    let directory = tempfile::tempdir().unwrap();
+    let (pristine, expected) = live(directory.path());
+    let copy = directory.path().join("damaged");
     let (mut errors, mut harmless, mut random) = (0, 0, 12345u64);
     for (name, bytes) in pristine.iter().filter(|(_, bytes)| !bytes.is_empty()) {
         for _ in 0..15 {
@@ -179,9 +162,9 @@ fn a_flipped_bit_in_any_file_is_an_error_that_names_the_file_or_changes_nothing(
 
 #[test]
 fn a_missing_file_is_an_error() {
-    let directory = Directory::new();
-    let (pristine, _) = live(&directory.0);
-    let copy = directory.0.join("damaged");
+    let directory = tempfile::tempdir().unwrap();
+    let (pristine, _) = live(directory.path());
+    let copy = directory.path().join("damaged");
     for name in pristine.keys().filter(|name| *name != "LOCK") {
         let mut damaged = pristine.clone();
         damaged.remove(name);
@@ -193,9 +176,9 @@ fn a_missing_file_is_an_error() {
 
 #[test]
 fn a_write_ahead_log_that_ends_anywhere_loses_no_whole_record_and_can_be_continued() {
-    let directory = Directory::new();
-    let (pristine, _) = live(&directory.0);
-    let copy = directory.0.join("torn");
+    let directory = tempfile::tempdir().unwrap();
+    let (pristine, _) = live(directory.path());
+    let copy = directory.path().join("torn");
     let log = pristine.iter().filter(|(name, bytes)| name.ends_with(".log") && !bytes.is_empty()).map(|(name, _)| name.clone());
     let log = log.last().expect("a write-ahead log");
     let whole = pristine[&log].len();
@@ -220,17 +203,17 @@ fn a_write_ahead_log_that_ends_anywhere_loses_no_whole_record_and_can_be_continu
 
 #[test]
 fn a_failed_write_is_reported_and_ends_the_storage() {
-    let directory = Directory::new();
-    let (mut log, _) = open(&directory.0).expect("opens");
+    let directory = tempfile::tempdir().unwrap();
+    let (mut log, _) = open(directory.path()).expect("opens");
     log.store(voting());
     log.wait();
     // The directory goes away: the next new file cannot be made.
-    fs::remove_dir_all(&directory.0).expect("removed");
+    fs::remove_dir_all(directory.path()).expect("removed");
     let next = |position| {
         log.store(appended(position, 100_000));
         log.done.recv_timeout(Duration::from_secs(30)).expect("an answer").err()
     };
     let failed = (0..400).find_map(next);
     let error = failed.expect("an error").to_string();
-    assert!(error.contains(&directory.0.display().to_string()), "{error}");
+    assert!(error.contains(&directory.path().display().to_string()), "{error}");
 }

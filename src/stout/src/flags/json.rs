@@ -30,7 +30,7 @@ pub fn message<M: Message + Name + Default>(
     file: &[u8],
     warn: impl FnMut(String),
 ) -> Result<M, String> {
-    let text = text::decode(file);
+    let text = text::decode(file).map_err(|error| error.to_string())?;
     let value = parse_secret(&text)?;
     let message = proto::json::from_value(&value).map_err(|error| {
         let detail = detail::<M>(&error, &value);

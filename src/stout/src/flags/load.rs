@@ -202,18 +202,24 @@ impl<'a, F: FlagSet> Loading<'a, F> {
         Ok(())
     }
 
-    /// Variables come with the line ends and byte-order marks of the files in which they were set. Those are left out where the value
+    /// Variables come with the line ends of the files in which they were set. Those are left out where the value
     /// makes no sense with them; elsewhere an agent or a directory may be known by just that text.
     fn value(&mut self, flag: &Flag<F>, given: &str) -> Result<(), String> {
         self.context.flag = flag.spec.name;
-        let clean = given.trim_start_matches('\u{feff}').trim_end_matches(strings::WHITESPACE);
-        match (flag.load)(&mut self.flags.values, given, &mut self.context) {
+        let clean = given.trim_end_matches(strings::WHITESPACE);
+        let invisible = given.starts_with(crate::text::INVISIBLE).then_some("the value starts with an invisible character");
+        self.context.remark(invisible.map(str::to_owned));
+        let with_cause = |error| match invisible {
+            Some(cause) => format!("{error} ({cause})"),
+            None => error,
+        };
+        match (flag.load)(&mut self.flags.values, given, &mut self.context).map_err(with_cause) {
             Err(error) if clean != given => {
                 (flag.load)(&mut self.flags.values, clean, &mut self.context).map_err(|_| error)?;
-                self.context.extension("rejects the line end, space or byte-order mark around the value; remove it");
+                self.context.extension("rejects the line end or space after the value; remove it");
             }
             Ok(()) if clean != given && !clean.starts_with(['{', '[']) => {
-                self.context.remark(["the line end, blank or byte-order mark around its value counts as part of it".to_owned()]);
+                self.context.remark(["the line end or blank after its value counts as part of it".to_owned()]);
             }
             loaded => loaded?,
         }

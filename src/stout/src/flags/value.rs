@@ -119,12 +119,9 @@ impl<'a> Context<'a> {
 
     /// Parses a JSON object given inline or as the absolute path of a file; the value is an object for certain.
     pub fn json_object(&mut self, text: &str) -> Result<Value, String> {
-        if text.starts_with('\u{feff}') {
-            self.extension("rejects the byte-order mark before the value; remove it");
-        }
         // More than one line is JSON that begins with a comment.
         let is_path = text.starts_with('/') && !text.contains(['\n', '{']);
-        let text = if is_path { self.read_without_scheme(text)? } else { text.trim_start_matches('\u{feff}').to_owned() };
+        let text = if is_path { self.read_without_scheme(text)? } else { text.to_owned() };
         let parsed = if crate::secrets::FLAGS.contains(&self.flag) { json::parse_secret(&text)? } else { json::parse(&text)? };
         self.remark(json::repeated_keys(&text));
         match parsed {

@@ -122,7 +122,7 @@ impl Query {
 
     /// The shell command that sends this query.
     fn command(&self) -> String {
-        let quoted = |text: &str| format!("'{}'", text.replace('\'', r"'\''"));
+        let quoted = crate::mesos::output::shell_word;
         let mut command = format!("mesos explain offers {}", quoted(&self.framework));
         for (name, value) in self.options() {
             command += &format!(" --{name}={}", quoted(value));

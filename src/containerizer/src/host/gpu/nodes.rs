@@ -151,7 +151,8 @@ mod tests {
 
     #[test]
     fn a_node_is_linked_by_its_numbers_at_every_start() {
-        let directory = std::env::temp_dir().join(format!("mesos-char-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let directory = temporary.path().join("directory");
         for _ in 0..2 {
             link_by_number(&["/dev/null".into()], &directory).unwrap();
         }
@@ -159,6 +160,5 @@ mod tests {
             directory.join("1:3").read_link().unwrap(),
             Path::new("/dev/null")
         );
-        std::fs::remove_dir_all(directory).unwrap();
     }
 }

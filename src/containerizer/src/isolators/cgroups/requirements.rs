@@ -71,8 +71,8 @@ mod tests {
             ),
             ("memory", Version::V2, "a/memory.max", "a/memory.swap.max"),
         ] {
-            let path =
-                nix::unistd::mkdtemp(&std::env::temp_dir().join("requirements-XXXXXX")).unwrap();
+            let directory = tempfile::tempdir().unwrap();
+            let path = directory.path().to_owned();
             let hierarchy = Hierarchy { path, version };
             let add = |file: &str| std::fs::write(hierarchy.path.join(file), "").unwrap();
             hierarchy.cgroup("a").create().unwrap();
@@ -86,7 +86,6 @@ mod tests {
             assert_eq!(check(controller, &hierarchy, &Settings::default()), Ok(()));
             add(needed);
             assert_eq!(check(controller, &hierarchy, &settings), Ok(()));
-            std::fs::remove_dir_all(&hierarchy.path).unwrap();
         }
     }
 }

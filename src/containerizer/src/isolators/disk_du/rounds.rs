@@ -132,8 +132,8 @@ mod tests {
 
     #[test]
     fn a_round_measures_within_its_budget_and_enforces_in_turn() {
-        let sandbox = std::env::temp_dir().join(format!("mesos-du-rounds-{}", std::process::id()));
-        std::fs::create_dir_all(&sandbox).unwrap();
+        let temporary = tempfile::tempdir().unwrap();
+        let sandbox = temporary.path().to_owned();
         std::fs::write(sandbox.join("file"), vec![1; 2 << 20]).unwrap();
         let resources = Resources::parse("disk:1", "*").unwrap();
         for (rounds, budget, enforcement, measured_and_killed) in [
@@ -163,6 +163,5 @@ mod tests {
                 "{enforcement:?}"
             );
         }
-        std::fs::remove_dir_all(sandbox).unwrap();
     }
 }

@@ -224,7 +224,8 @@ mod tests {
 
     #[test]
     fn a_group_is_kept_across_restarts_and_freed_when_its_volume_is_gone() {
-        let root = std::env::temp_dir().join(format!("mesos-gids-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let root = temporary.path().join("root");
         let [one, two, three] = ["one", "two", "three"].map(|name| root.join(name));
         [&one, &two, &three]
             .into_iter()
@@ -250,6 +251,5 @@ mod tests {
         assert_eq!(gid(&three, 0), Ok(11));
         std::fs::write(root.join(CHECKPOINT), "x").unwrap();
         assert_eq!(gid(&three, 11), Ok(11));
-        std::fs::remove_dir_all(root).unwrap();
     }
 }

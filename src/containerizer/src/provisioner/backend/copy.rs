@@ -76,7 +76,8 @@ mod tests {
     // upstream: ProvisionerDockerBackendTest.ROOT_INTERNET_CURL_DTYPE_Overwrite
     #[tokio::test]
     async fn an_upper_layer_hides_and_replaces_what_is_below_and_never_follows_links() {
-        let root = std::env::temp_dir().join(format!("mesos-copy-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let root = temporary.path().join("root");
         let [lower, upper, outside, rootfs] = ["lower", "upper", "outside", "rootfs"].map(|name| root.join(name));
         write(&lower, &["gone", "kept", "all/a", "all/b/c", "was-directory/x"]);
         write(&outside, &["victim"]);
@@ -99,6 +100,5 @@ mod tests {
         write(&upper, &["all/.wh..."]);
         let error = copy(&[lower, upper], &rootfs).await.unwrap_err();
         assert!(error.contains("hides '..'"), "{error}");
-        std::fs::remove_dir_all(root).unwrap();
     }
 }

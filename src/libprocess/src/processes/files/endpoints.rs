@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use proto::json;
 use stout::number;
 
@@ -146,12 +147,16 @@ async fn download(files: Files, request: Request) -> Response {
 
 /// A task chooses the name. Whatever it is, the header must be valid: without it a browser would show the file as a page.
 fn attachment(name: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+".contains(&byte);
-    if name.bytes().all(|byte| plain(byte) || b" :@()=".contains(&byte)) {
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'.')
+        .remove(b'_')
+        .remove(b'~')
+        .remove(b'+');
+    if name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~+ :@()=".contains(&byte)) {
         return format!("attachment; filename={name}");
     }
-    let encode = |byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
-    format!("attachment; filename*=UTF-8''{}", name.bytes().map(encode).collect::<String>())
+    format!("attachment; filename*=UTF-8''{}", utf8_percent_encode(name, ENCODED))
 }
 
 fn debug(files: &Files, request: &Request) -> Response {

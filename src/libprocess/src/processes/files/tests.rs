@@ -2,23 +2,6 @@
 
 use super::*;
 
-struct Directory(PathBuf);
-
-impl Directory {
-    fn new(name: &str) -> Directory {
-        let path = std::env::temp_dir().join(format!("libprocess-files-{name}-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&path);
-        std::fs::create_dir_all(&path).unwrap();
-        Directory(path)
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
-
 async fn data(files: &Files, offset: u64, length: Option<u64>, path: &str) -> Result<(u64, Vec<u8>), FilesError> {
     files.read(offset, length, path, None).await.map(|read| (read.size, read.data.to_vec()))
 }
@@ -26,11 +9,11 @@ async fn data(files: &Files, offset: u64, length: Option<u64>, path: &str) -> Re
 // upstream: FilesTest.AttachTest
 #[tokio::test]
 async fn only_what_exists_can_be_attached_and_detaching_hides_it() {
-    let directory = Directory::new("attach");
-    let file = directory.0.join("file");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("file");
     std::fs::write(&file, "body").unwrap();
     let files = Files::new();
-    assert!(matches!(files.attach(directory.0.join("none"), "none", None), Err(AttachError::Realpath(..))));
+    assert!(matches!(files.attach(directory.path().join("none"), "none", None), Err(AttachError::Realpath(..))));
     files.attach(&file, "myname", None).unwrap();
     files.attach(&file, "/virtual/name/", None).unwrap();
     assert_eq!(data(&files, 0, None, "myname").await, Ok((4, b"body".to_vec())));
@@ -43,11 +26,11 @@ async fn only_what_exists_can_be_attached_and_detaching_hides_it() {
 // upstream: FilesTest.ReadTest
 #[tokio::test]
 async fn a_read_is_cut_at_the_end_of_the_file_and_at_sixteen_pages() {
-    let directory = Directory::new("read");
-    std::fs::write(directory.0.join("file"), "body").unwrap();
-    std::fs::write(directory.0.join("large"), vec![b'x'; 1 << 20]).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("file"), "body").unwrap();
+    std::fs::write(directory.path().join("large"), vec![b'x'; 1 << 20]).unwrap();
     let files = Files::new();
-    files.attach(&directory.0, "d", None).unwrap();
+    files.attach(directory.path(), "d", None).unwrap();
     assert_eq!(data(&files, 2, Some(100), "d/file").await, Ok((4, b"dy".to_vec())));
     assert_eq!(data(&files, 4, None, "d/file").await, Ok((4, Vec::new())));
     assert_eq!(data(&files, 400, None, "d/file").await, Ok((4, Vec::new())));
@@ -60,14 +43,14 @@ async fn a_read_is_cut_at_the_end_of_the_file_and_at_sixteen_pages() {
 // upstream: FilesTest.ResolveTest
 #[tokio::test]
 async fn nothing_outside_of_what_is_attached_can_be_reached() {
-    let directory = Directory::new("resolve");
-    std::fs::create_dir(directory.0.join("inside")).unwrap();
-    std::fs::write(directory.0.join("secret"), "secret").unwrap();
-    std::fs::write(directory.0.join("inside/two"), "two").unwrap();
-    std::os::unix::fs::symlink("../secret", directory.0.join("inside/link")).unwrap();
-    std::os::unix::fs::symlink("two", directory.0.join("inside/good")).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::create_dir(directory.path().join("inside")).unwrap();
+    std::fs::write(directory.path().join("secret"), "secret").unwrap();
+    std::fs::write(directory.path().join("inside/two"), "two").unwrap();
+    std::os::unix::fs::symlink("../secret", directory.path().join("inside/link")).unwrap();
+    std::os::unix::fs::symlink("two", directory.path().join("inside/good")).unwrap();
     let files = Files::new();
-    files.attach(directory.0.join("inside"), "sandbox", None).unwrap();
+    files.attach(directory.path().join("inside"), "sandbox", None).unwrap();
     assert_eq!(data(&files, 0, None, "sandbox//two").await, Ok((3, b"two".to_vec())));
     assert_eq!(data(&files, 0, None, "sandbox/good").await, Ok((3, b"two".to_vec())));
     for path in ["sandbox/link", "sandbox/../secret"] {
@@ -82,11 +65,11 @@ async fn nothing_outside_of_what_is_attached_can_be_reached() {
 // upstream: FilesTest.BrowseTest
 #[tokio::test]
 async fn a_listing_is_sorted_and_shows_virtual_paths() {
-    let directory = Directory::new("browse");
-    std::fs::create_dir(directory.0.join("b")).unwrap();
-    std::fs::write(directory.0.join("a"), "body").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::create_dir(directory.path().join("b")).unwrap();
+    std::fs::write(directory.path().join("a"), "body").unwrap();
     let files = Files::new();
-    files.attach(&directory.0, "/one/", None).unwrap();
+    files.attach(directory.path(), "/one/", None).unwrap();
     let listed = files.browse("/one/", None).await.unwrap();
     let shown: Vec<_> = listed.iter().map(|info| (info.path.as_str(), info.mode_text().remove(0))).collect();
     assert_eq!(shown, [("/one/a", '-'), ("/one/b", 'd')]);
@@ -97,9 +80,9 @@ async fn a_listing_is_sorted_and_shows_virtual_paths() {
 
 #[tokio::test]
 async fn the_nearest_authorization_above_a_path_decides() {
-    let directory = Directory::new("authorization");
-    std::fs::create_dir(directory.0.join("b")).unwrap();
-    std::fs::write(directory.0.join("b/file"), "body").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::create_dir(directory.path().join("b")).unwrap();
+    std::fs::write(directory.path().join("b/file"), "body").unwrap();
     let files = Files::new();
     let only = |name: &'static str| -> Option<Authorized> {
         Some(Arc::new(move |principal: Option<Arc<Principal>>| {
@@ -107,8 +90,8 @@ async fn the_nearest_authorization_above_a_path_decides() {
             Box::pin(async move { admitted })
         }))
     };
-    files.attach(&directory.0, "/a", only("outer")).unwrap();
-    files.attach(directory.0.join("b"), "/a/b", only("inner")).unwrap();
+    files.attach(directory.path(), "/a", only("outer")).unwrap();
+    files.attach(directory.path().join("b"), "/a/b", only("inner")).unwrap();
     let read = |path: &'static str, name: &str| {
         let principal = Principal { value: Some(name.to_owned()), ..Principal::default() };
         let files = files.clone();
@@ -125,8 +108,8 @@ async fn the_nearest_authorization_above_a_path_decides() {
 
 #[test]
 fn a_fifo_is_an_error_and_not_a_wait() {
-    let directory = Directory::new("fifo");
-    let fifo = directory.0.join("fifo");
+    let directory = tempfile::tempdir().unwrap();
+    let fifo = directory.path().join("fifo");
     let status = std::process::Command::new("mkfifo").arg(&fifo).status().unwrap();
     assert!(status.success());
     let fifo = guards::Held::trusted(fifo).unwrap();
@@ -142,12 +125,12 @@ fn prefixes_come_longest_first() {
 
 #[tokio::test]
 async fn a_listed_name_finds_a_file_that_is_not_utf8_unless_it_is_ambiguous() {
-    let directory = Directory::new("listed");
-    let inner = directory.0.join(OsStr::from_bytes(b"caf\xe9"));
+    let directory = tempfile::tempdir().unwrap();
+    let inner = directory.path().join(OsStr::from_bytes(b"caf\xe9"));
     std::fs::create_dir(&inner).unwrap();
     std::fs::write(inner.join(OsStr::from_bytes(b"\xe4.txt")), "one").unwrap();
     let files = Files::new();
-    files.attach(&directory.0, "/sandbox", None).unwrap();
+    files.attach(directory.path(), "/sandbox", None).unwrap();
 
     let listed = files.browse("/sandbox", None).await.unwrap().remove(0).path;
     let listed = files.browse(&listed, None).await.unwrap().remove(0).path;

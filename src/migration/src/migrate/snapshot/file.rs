@@ -32,6 +32,8 @@ struct Header {
 pub enum Invalid {
     #[error("the file is empty")]
     Empty,
+    #[error(transparent)]
+    Encoding(#[from] stout::text::Malformed),
     #[error("the file is truncated")]
     Truncated,
     #[error("the file was not written by 'mesos migrate snapshot'")]
@@ -102,7 +104,7 @@ pub fn encode(snapshot: &Snapshot) -> Result<Vec<u8>, serde_json::Error> {
 }
 
 pub fn decode(bytes: &[u8]) -> Result<Snapshot, Invalid> {
-    let text = stout::text::decode(bytes);
+    let text = stout::text::decode(bytes)?;
     match text.trim_start().chars().next() {
         None => return Err(Invalid::Empty),
         Some('{') => {}

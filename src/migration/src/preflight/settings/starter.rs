@@ -35,7 +35,7 @@ impl Unit {
         let files = self
             .files()
             .flat_map(std::fs::read)
-            .map(|bytes| stout::text::decode(&bytes));
+            .map(|bytes| stout::text::decode_lossy(&bytes));
         let texts = self
             .values(&["Environment", "PassEnvironment"])
             .map(str::to_owned)

@@ -100,10 +100,10 @@ fn warn_of_closed(site: &Site<'_>, target: Release, report: &Report) {
 
         if found.is_ok_and(|found| found.mode() & CLOSED_MASK == CLOSED) {
             // The path of a role such as `eng/db` has a space.
-            let quoted = directory.to_string_lossy().replace('\'', r"'\''");
+            let quoted = cli::mesos::output::shell_word(&directory.to_string_lossy());
             report.warn(cli::mesos::output::escaped(&format!(
                 "rollback: the persistent volume '{}' is closed to other users, and {} does not \
-                 open it: if other users or Docker tasks need it, run `chmod 00755 '{quoted}'`",
+                 open it: if other users or Docker tasks need it, run `chmod 00755 {quoted}`",
                 volume.id,
                 target.name()
             )));

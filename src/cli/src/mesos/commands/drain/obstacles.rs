@@ -95,7 +95,8 @@ impl Obstacles {
                 .and("Deactivated agents get no tasks until 'mesos agent undrain'"),
             Waiter::Arrival => failure.and("No agent was reactivated").and(REPEAT),
             Waiter::Undrain(ids) => {
-                let ids = Vec::from_iter(ids.iter().map(|id| shell_word(id))).join(" ");
+                let ids = Vec::from_iter(ids.iter().map(|id| crate::mesos::output::shell_word(id)))
+                    .join(" ");
                 let repeat =
                     format!("To wait again, run 'mesos agent undrain {ids} --wait-healthy'");
                 failure.and(&advice(&repeat, named))
@@ -110,7 +111,10 @@ fn advice(repeat: &str, obstacles: &[Obstacle]) -> String {
     for id in obstacles.iter().filter_map(|one| one.ignore.as_deref()) {
         // A separate word that starts with a hyphen would be read as another option.
         let separator = if id.starts_with('-') { '=' } else { ' ' };
-        let option = format!("--ignore{separator}{}", shell_word(id));
+        let option = format!(
+            "--ignore{separator}{}",
+            crate::mesos::output::shell_word(id)
+        );
         if !options.contains(&option) {
             options.push(option);
         }
@@ -125,16 +129,6 @@ fn advice(repeat: &str, obstacles: &[Obstacle]) -> String {
     ))
 }
 
-fn shell_word(text: &str) -> String {
-    let is_plain = text
-        .chars()
-        .all(|letter| letter.is_ascii_alphanumeric() || "-_.@/:".contains(letter));
-    if is_plain {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -146,7 +140,7 @@ mod tests {
             ignore: Some(id.to_owned()),
             ..Obstacle::from(String::new())
         });
-        let options = r"add --ignore web@f-1 --ignore 'Bob'\''s $(job)@f-2' --ignore=-x@f-3";
+        let options = r#"add --ignore web@f-1 --ignore "Bob's "'$(job)@f-2' --ignore=-x@f-3"#;
         assert!(advice(REPEAT, &obstacles).ends_with(options));
     }
 }

@@ -50,7 +50,9 @@ struct Conversion {
 pub fn run(arguments: &Arguments, format: Format) -> Result<(), Failure> {
     let path = &arguments.path;
     let bytes = read(path).map_err(|error| Failure::of_file(path, &error))?;
-    let conversion = convert(&stout::text::decode(&bytes), arguments)
+    let text = stout::text::decode(&bytes)
+        .map_err(|error| Failure::new(format!("{}: {error}", path.display())))?;
+    let conversion = convert(&text, arguments)
         .map_err(|invalid| Failure::new(format!("{}: {invalid}", path.display())))?;
 
     if format == Format::Json {

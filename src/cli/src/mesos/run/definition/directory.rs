@@ -75,14 +75,9 @@ fn files(path: &Path) -> Result<Vec<PathBuf>, Failure> {
 
 fn read(path: &Path) -> Result<Vec<Definition>, Failure> {
     let bytes = fs::read(path).map_err(|error| Failure::of_file(path, &error))?;
-    let text = stout::text::decode(&bytes);
     let at = |line, text| Failure::new(format!("{}:{line}: {text}", path.display()));
-
-    let mut lines = text.lines();
-    if let Some(index) = lines.position(|line| line.contains(char::REPLACEMENT_CHARACTER)) {
-        let cause = "a character is not in UTF-8. Save the file as UTF-8";
-        return Err(at(index + 1, cause.to_owned()));
-    }
+    let text =
+        stout::text::decode(&bytes).map_err(|error| at(error.line, error.cause.to_owned()))?;
 
     file::parse(&text).map_err(|mistake| match stout::text::remark(&text) {
         Some(remark) => at(mistake.line, format!("{} ({remark})", mistake.text)),

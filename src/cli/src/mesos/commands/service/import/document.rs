@@ -41,13 +41,6 @@ pub fn parse(text: &str) -> Result<Document, Invalid> {
 }
 
 fn top_object(text: &str) -> Result<Map<String, Value>, Invalid> {
-    // A letter that was lost in decoding would change a command or a password.
-    let is_damaged = |line: &str| line.contains(char::REPLACEMENT_CHARACTER);
-    if let Some(index) = text.lines().position(is_damaged) {
-        let cause = "a character is not in UTF-8. Save the file as UTF-8";
-        return Err(Invalid(format!("line {}: {cause}", index + 1)));
-    }
-
     let value: Value = serde_json::from_str(text).map_err(|error| {
         let remark = stout::text::remark(text).map(|remark| format!(" ({remark})"));
         Invalid(format!("not JSON: {error}{}", remark.unwrap_or_default()))
