@@ -95,8 +95,8 @@ def test_a_whitelist_with_a_comment_in_latin_1_still_counts(
     own_master: Start, tmp_path: Path
 ) -> None:
     master = own_master(whitelist=saved(tmp_path / "hosts", "# café\nnode7", "latin-1"))
-    master.until(lambda: "line 1: a character is not in UTF-8" in master.log(), 20, "warns")
-    assert "Error reading whitelist file" not in master.log()
+    master.until(lambda: "node7 }" in master.log(), 20, "has the list")
+    assert "line 1: a character is not in UTF-8" in master.log()
 
 
 def test_what_has_no_effect_in_a_file_is_named(own_master: Start, tmp_path: Path) -> None:

@@ -7,7 +7,7 @@ use outcomes::drain::{AgentIds, NO_REPLACEMENT, Obstacle};
 use tokio::time::Instant;
 
 use super::warnings::shortened;
-use crate::mesos::output::{escaped, note};
+use crate::mesos::output::{escaped, note, shell_word};
 use crate::mesos::{Failure, Kind};
 
 /// How many obstacles an error repeats.
@@ -95,8 +95,7 @@ impl Obstacles {
                 .and("Deactivated agents get no tasks until 'mesos agent undrain'"),
             Waiter::Arrival => failure.and("No agent was reactivated").and(REPEAT),
             Waiter::Undrain(ids) => {
-                let ids = Vec::from_iter(ids.iter().map(|id| crate::mesos::output::shell_word(id)))
-                    .join(" ");
+                let ids = Vec::from_iter(ids.iter().map(|id| shell_word(id))).join(" ");
                 let repeat =
                     format!("To wait again, run 'mesos agent undrain {ids} --wait-healthy'");
                 failure.and(&advice(&repeat, named))
@@ -111,10 +110,7 @@ fn advice(repeat: &str, obstacles: &[Obstacle]) -> String {
     for id in obstacles.iter().filter_map(|one| one.ignore.as_deref()) {
         // A separate word that starts with a hyphen would be read as another option.
         let separator = if id.starts_with('-') { '=' } else { ' ' };
-        let option = format!(
-            "--ignore{separator}{}",
-            crate::mesos::output::shell_word(id)
-        );
+        let option = format!("--ignore{separator}{}", shell_word(id));
         if !options.contains(&option) {
             options.push(option);
         }
