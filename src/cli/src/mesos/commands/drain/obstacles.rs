@@ -7,7 +7,7 @@ use outcomes::drain::{AgentIds, NO_REPLACEMENT, Obstacle};
 use tokio::time::Instant;
 
 use super::warnings::shortened;
-use crate::mesos::output::{escaped, note};
+use crate::mesos::output::{escaped, note, shell_word};
 use crate::mesos::{Failure, Kind};
 
 /// How many obstacles an error repeats.
@@ -125,16 +125,6 @@ fn advice(repeat: &str, obstacles: &[Obstacle]) -> String {
     ))
 }
 
-fn shell_word(text: &str) -> String {
-    let is_plain = text
-        .chars()
-        .all(|letter| letter.is_ascii_alphanumeric() || "-_.@/:".contains(letter));
-    if is_plain {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -146,7 +136,7 @@ mod tests {
             ignore: Some(id.to_owned()),
             ..Obstacle::from(String::new())
         });
-        let options = r"add --ignore web@f-1 --ignore 'Bob'\''s $(job)@f-2' --ignore=-x@f-3";
+        let options = r#"add --ignore web@f-1 --ignore "Bob's "'$(job)@f-2' --ignore=-x@f-3"#;
         assert!(advice(REPEAT, &obstacles).ends_with(options));
     }
 }
