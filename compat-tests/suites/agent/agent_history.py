@@ -74,16 +74,6 @@ def test_a_live_executor_reregisters_before_ended_ones_are_read(site: LinuxAgent
     site.agent.wait_reregistered()
 
 
-@pytest.mark.ours_only("1.11.0 has no such survey")
-def test_reregistration_does_not_wait_for_the_survey_of_hidden_volumes(site: LinuxAgent) -> None:
-    old = stop_with_history(site)[0]
-    run = history.ended_run(site.agent.work_dir, old.parts[-3])
-
-    with history.stalled(run / "tasks" / old.parts[-3] / "task.info"):
-        site.restart()
-        site.run("true")
-
-
 def test_a_new_run_of_an_old_executor_is_its_latest(site: LinuxAgent) -> None:
     old = stop_with_history(site)[0]
     site.restart()

@@ -189,13 +189,13 @@ def test_the_check_before_a_rollback_names_the_volumes_that_new_tasks_would_not_
             return [line.split("'")[1] for line in found if "does not mount" in line]
 
         assert named() == []
-        assert named("--rollback-to=0.7") == ["a", "b"]
-        assert named("--rollback-to=0.7", flags=["--isolation=volume/sandbox_path"]) == ["b"]
+        assert named("--rollback-to=1.11") == ["a", "b"]
+        assert named("--rollback-to=1.11", flags=["--isolation=volume/sandbox_path"]) == ["b"]
 
         # An operator may stop the database before the check.
         create = {"volumes": [volume("idle", "db/data")]}
         site.batch.accept(lambda _: [{"type": "CREATE", "create": create}])
-        eventually(lambda: "idle" in named("--rollback-to=0.7"), 60, "the idle volume is named", 1)
+        eventually(lambda: "idle" in named("--rollback-to=1.11"), 60, "the idle volume is named", 1)
 
 
 @long

@@ -214,7 +214,7 @@ def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
 def test_every_finding_of_doctor_fires_one_alert(tmp_path: Path) -> None:
     sources = "".join(path.read_text() for path in (clusters.REPOSITORY / "src/master/src/doctor").glob("*.rs"))
     findings = set(re.findall(r'report\.add\(\s*"(\w+)"', sources))
-    assert {"crash_loop", "volumes_hidden"} <= findings
+    assert {"crash_loop", "volumes_unmounted"} <= findings
     series = [{"series": f'mesos_master_findings{{finding="{finding}"}}', "values": "1+0x40"} for finding in findings]
     expected = [{"labels": f'{{finding="{finding}"}}', "value": 1} for finding in findings]
     check = {"expr": 'count by (finding) (ALERTS{alertstate="firing"})', "eval_time": "35m", "exp_samples": expected}

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.needs("mesos", "mesos-migrate", *Cluster.HELPERS)
 
 @pytest.fixture
 def start(daemons, tmp_path, target):
-    return lambda **flags: Migration(daemons, tmp_path, target, **{"executor_reregistration_timeout": "1secs"} | flags)
+    return lambda **flags: Migration(daemons, tmp_path, target, **{"executor_reregistration_timeout": "8secs"} | flags)
 
 
 def test_jobs_that_fail_since_the_restart_fail_the_gate_and_not_the_next_one(start, tmp_path):

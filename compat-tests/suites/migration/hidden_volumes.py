@@ -1,9 +1,8 @@
-"""The agent hides no mount; and docs/operate/hidden-volumes.md: hosts that 0.5.0 has covered, their repair, and a rollback to 0.5.0.
-
-The long form runs the real 0.5.0. The short form makes the same mounts as that release."""
+"""The agent hides no mount. On a host where a cover hides some, preflight names them, and garbage collection keeps the diverted writes."""
 
 # ruff: noqa: F811
 
+import json
 import os
 import pathlib
 import re
@@ -12,17 +11,12 @@ import textwrap
 
 import pytest
 
-from harness import cni, http, messages, shared_root, takeover
-from harness.cluster import BIN_DIR, REPOSITORY, mounts_below
-from harness.long import long
-from harness.preflight import preflight
+from harness import http, messages, shared_root, takeover
+from harness.cluster import BIN_DIR, REPOSITORY, mounts_below, plain_environment
 from harness.reboot import powered_off
 from harness.takeover import ROOT, node  # noqa: F401
 from harness.tasks import command_task
 from harness.waiting import eventually
-from harness.zookeeper import FollowingAgent
-from suites.migration.support.gate import UNDECIDED, Gate
-from suites.migration.support.rehearsal_files import programs_of
 from suites.migration.support.writers import RESOURCES, Writers, mount, rows
 
 pytestmark = pytest.mark.ours_only("replaces agents by ours")
@@ -39,20 +33,6 @@ def cover(directory):
         mount("--make-shared", directory)
 
 
-@pytest.fixture(params=["imitated", pytest.param("real", marks=long)])
-def switch_to_0_5(request, monkeypatch):
-    if request.param == "imitated":
-        return lambda site: cover(site.agent.work_dir)
-    programs = programs_of("0.5.0")
-
-    class Agent(FollowingAgent):
-        program = programs / "mesos-agent"
-        launcher_dir = programs
-
-    monkeypatch.setitem(takeover.BUILDS, "0.5.0", Agent)
-    return lambda site: site.replace("0.5.0")
-
-
 def start_writers(site):
     assert shared_root.is_shared()
     writers = Writers(site)
@@ -65,7 +45,7 @@ def start_writers(site):
 
 
 def follow_manual(label, **variables):
-    page = (REPOSITORY / "docs/operate/hidden-volumes.md").read_text()
+    page = (REPOSITORY / "docs/reference/migration-tools.md").read_text()
     (block,) = re.findall(rf"```sh {label}\n(.*?) *```", page, re.S)
     subprocess.run(["sh", "-ec", textwrap.dedent(block)], env=os.environ | variables, check=True)
 
@@ -76,13 +56,11 @@ def named(lines):
     return [set(map(pathlib.Path, re.findall(f'"([^"]+)" {words}', text))) for words in ("is hidden", "holds diverted writes")]
 
 
-def diagnosis(site):
-    findings = http.get_json(site.master.address, "/doctor")["findings"]
-    return [line for finding in findings if finding["id"] == "volumes_hidden" for line in finding["evidence"]]
-
-
-def rollback_problems(site, status):
-    return preflight("--rollback-to=0.5.0", "agent", *site.agent.arguments(), status=status)["PROBLEM"]
+def before_rollback(site, release):
+    """The warnings and the problems."""
+    command = [BIN_DIR / "mesos-preflight", "-ojson", f"--rollback-to={release}", "agent", *site.agent.arguments()]
+    found = json.loads(subprocess.run(command, capture_output=True, env=plain_environment()).stdout)
+    return found["warnings"], found["problems"]
 
 
 def sandboxes(site):
@@ -110,18 +88,20 @@ def test_tasks_of_apache_mesos_keep_their_volumes_and_receive_new_ones(node):
     assert not mounts_below(site.agent.directory)
 
 
-def test_diverted_writes_are_named_and_kept_until_they_are_repaired(node, switch_to_0_5, tmp_path):
+def test_diverted_writes_are_named_and_kept_until_they_are_repaired(node, tmp_path):
     site = node("upstream", **FLAGS)
     writers = start_writers(site)
-    switch_to_0_5(site)
+    cover(site.agent.work_dir)
     writers.write("diverted")
     points = {writers.mount_point(name) for name in NAMES}
     hidden, diverted = named(site.foreseen()["warning"])
     assert diverted == points and hidden > points
 
     site.replace("ours", **COLLECT_AT_ONCE)
-    eventually(lambda: named([site.agent.log()]) == named(diagnosis(site)) == [hidden, diverted], 30, "the log and doctor name the same paths")
-    assert named(rollback_problems(site, status=1))[1] == points
+    assert named(site.foreseen()["warning"]) == [hidden, diverted]
+    # Only Apache Mesos would delete them.
+    assert [named(lines)[1] for lines in before_rollback(site, "1.11")] == [set(), points]
+    assert [named(lines)[1] for lines in before_rollback(site, "0.10")] == [points, set()]
     # The agent cannot unmount this task's volume, which must not end the other task of its executor.
     writers.finish("sibling")
     writers.write("late")
@@ -136,21 +116,8 @@ def test_diverted_writes_are_named_and_kept_until_they_are_repaired(node, switch
     follow_manual("uncover", COVER=site.agent.work_dir)
     site.replace("ours")
     eventually(lambda: not sandboxes(site), 60, "the sandboxes are collected")
-    assert not mounts_below(site.agent.directory) and not diagnosis(site)
+    assert not mounts_below(site.agent.directory)
     assert writers.stored() == {name: ["before"] for name in NAMES}
-
-
-@pytest.mark.needs("mesos", "mesos-migrate")
-def test_the_gate_stops_at_an_agent_that_finds_hidden_volumes(node, tmp_path):
-    site = node("ours", **FLAGS)
-    writers = Writers(site)
-    writers.start("command")
-    gate = Gate(tmp_path, site.master.address)
-    gate.snapshot()
-    cover(site.agent.work_dir)
-    site.replace("ours")
-    assert ("finding", "volumes_hidden") in gate.verify(UNDECIDED, "")["undecided"]
-    writers.finish()
 
 
 def test_writes_that_are_diverted_after_the_upgrade_survive_reboots(node):
@@ -175,6 +142,25 @@ def test_writes_that_are_diverted_after_the_upgrade_survive_reboots(node):
     assert not writers.mount_point("unaffected").parent.exists()
 
 
+def test_files_beneath_a_volume_keep_only_the_sandbox_of_an_earlier_agent(node):
+    site = node("ours", **FLAGS, **COLLECT_AT_ONCE)
+    writers = Writers(site)
+
+    def start_with_a_file_beneath(name):
+        writers.start(name)
+        point = writers.mount_point(name)
+        beneath = f"mount --bind {point.parent} {point.parent}; echo beneath >{point}/table"
+        subprocess.run(["unshare", "--mount", "--propagation=private", "sh", "-ec", beneath], check=True)
+        return point
+
+    earlier = start_with_a_file_beneath("earlier")
+    site.replace("ours")
+    own = start_with_a_file_beneath("own")
+    writers.finish()
+    wait_until_collection_is_over(site)
+    assert rows(earlier) == ["beneath"] and not own.parent.exists()
+
+
 def test_a_download_beneath_a_volume_does_not_keep_its_sandbox(node, tmp_path):
     site = node("ours", **FLAGS)
     writers = Writers(site)
@@ -188,14 +174,14 @@ def test_a_download_beneath_a_volume_does_not_keep_its_sandbox(node, tmp_path):
     eventually(lambda: not sandboxes(site), 60, "the sandboxes are collected")
 
 
-def test_data_beneath_a_disk_is_named_with_and_without_the_cover(node, switch_to_0_5, tmp_path):
+def test_data_beneath_a_disk_is_named_with_and_without_the_cover(node, tmp_path):
     site = node("ours", **FLAGS)
     disk = site.agent.work_dir / "volumes"
     disk.mkdir(exist_ok=True)
     mount("-t", "tmpfs", "none", disk)
     (disk / "table").write_text("on-disk")
     assert named(site.foreseen()["warning"]) == [set(), set()]
-    switch_to_0_5(site)
+    cover(site.agent.work_dir)
     (disk / "table").write_text("beneath")
     assert named(site.foreseen()["warning"]) == [{disk}, {disk}]
     site.agent.stop()
@@ -224,46 +210,6 @@ def test_the_next_task_of_a_covered_pod_gets_the_volume_that_was_hidden(node):
     writers.write("next")
     assert writers.stored()["sibling"] == ["before", "next"]
     writers.finish()
-
-
-def test_a_hidden_network_namespace_is_still_given_to_del(node, tmp_path):
-    networks = tmp_path / "networks"
-    networks.mkdir()
-    (networks / "net.conf").write_text('{"name": "net", "type": "plugin"}')
-    (tmp_path / "plugin").write_text(f"""#!/bin/sh
-        stat -L -c %i "$CNI_NETNS" >{tmp_path}/$CNI_COMMAND
-        echo '{{"ip4": {{"ip": "10.9.0.2/24"}}}}'""")
-    (tmp_path / "plugin").chmod(0o755)
-    site = node("ours", **FLAGS, network_cni_config_dir=networks, network_cni_plugins_dir=tmp_path)
-    # Only a nested container can do without a route to its agent.
-    parent = site.run("sleep 1000")["container_status"]["container_id"]
-    container = {"value": "attached", "parent": parent}
-    site.call("LAUNCH_NESTED_CONTAINER", container_id=container, command={"value": "sleep 1000"}, container=cni.container("net"))
-    cover(site.agent.flags["runtime_dir"] / "isolators/network/cni")
-    site.replace("ours")
-    site.call("KILL_CONTAINER", container_id=container)
-    assert eventually((tmp_path / "DEL").read_text, 30, "DEL has a namespace") == (tmp_path / "ADD").read_text()
-
-
-def test_a_rollback_to_0_5_hides_nothing_after_the_commands_of_preflight(node, switch_to_0_5, tmp_path):
-    site = node("ours", **FLAGS, network_cni_config_dir=tmp_path, network_cni_plugins_dir=tmp_path)
-    writers = start_writers(site)
-    commands = [problem.split("`")[1] for problem in rollback_problems(site, status=1)]
-    directories = [site.agent.work_dir, site.agent.flags["runtime_dir"] / "isolators/network/cni"]
-    assert commands[-2:] == [f"mount --rbind {directory} {directory}" for directory in directories]
-    for command in commands:
-        subprocess.run(command, shell=True, check=True)
-    rollback_problems(site, status=0)
-    switch_to_0_5(site)
-    writers.write("back")
-    site.replace("ours", **COLLECT_AT_ONCE)
-    writers.start("later", in_pod=True)
-    writers.write("again")
-    assert writers.stored() == {name: ["before", "back", "again"] for name in NAMES} | {"later": ["again"]}
-    assert named(site.foreseen()["warning"]) == [set(), set()]
-    writers.finish()
-    eventually(lambda: not sandboxes(site), 60, "the sandboxes are collected")
-    assert not mounts_below(site.agent.work_dir)
 
 
 def test_preflight_warns_of_a_linked_work_directory_before_a_rollback_to_apache_mesos(node, tmp_path):

@@ -4,6 +4,7 @@ import contextlib
 import http.server as server
 import json
 import shutil
+import subprocess
 import threading
 
 import pytest
@@ -191,7 +192,13 @@ def test_preflight_ignores_the_variables_of_the_other_daemon(tmp_path):
 
 
 def test_the_last_release_is_a_target_of_rollbacks():
-    preflight("--rollback-to=0.7", "master", "--registry=in_memory", "--ip=127.0.0.1", f"--port={free_port()}", status=0)
+    preflight("--rollback-to=0.10.0", "master", "--registry=in_memory", "--ip=127.0.0.1", f"--port={free_port()}", status=0)
+
+
+@pytest.mark.parametrize("release", ["0.1", "0.9.0"])
+def test_a_rollback_to_an_older_release_of_ours_goes_through_0_10(release):
+    done = subprocess.run([BIN_DIR / "mesos-preflight", f"--rollback-to={release}", "master"], capture_output=True, text=True)
+    assert done.returncode == 2 and "Roll back to 0.10.0 first" in done.stderr and "manual of 0.10.0" in done.stderr
 
 
 def test_preflight_refuses_a_release_that_it_has_no_rules_for():
@@ -247,23 +254,15 @@ def test_a_previous_secret_prevents_a_rollback_to_releases_that_ignore_it(stand_
     agent = agent_flags(stand_in("1.11.0"), free_port(), tmp_path)
     agent = [*agent, f"--http_credentials=file://{users}"]
     for flags in [*master, f"--credentials={users}"], agent:
-        for release in "1.11", "0.4":
-            (problem,) = preflight(f"--rollback-to={release}", *flags, status=1)["PROBLEM"]
-            assert "ignores the previous_secret of 'ops'" in problem and "hunter" not in problem
-        preflight("--rollback-to=0.5", *flags, status=0)
+        (problem,) = preflight("--rollback-to=1.11", *flags, status=1)["PROBLEM"]
+        assert "ignores the previous_secret of 'ops'" in problem and "hunter" not in problem
+        preflight("--rollback-to=0.10", *flags, status=0)
 
 
-def test_preflight_names_the_acl_names_that_an_earlier_release_refuses(tmp_path):
+def test_acl_names_that_are_ignored_prevent_no_rollback():
     rule = {"principals": {"type": "ANY"}, "users": {"type": "ANY"}, "comment": "all"}
     acls = json.dumps({"run_tasks": [rule], "set_quotas": [], "get_weights": []})
-    (tmp_path / "acls").write_text(acls)
 
     flags = ["master", "--registry=in_memory", "--ip=127.0.0.1", f"--port={free_port()}"]
-    for value in acls, f"file://{tmp_path}/acls":
-        (problem,) = preflight("--rollback-to=0.5", *flags, status=1, MESOS_ACLS=value)["PROBLEM"]
-        assert problem.endswith("remove 'run_tasks[0].comment', 'set_quotas'")
-
-    (problem,) = preflight("--rollback-to=0.4", *flags, f"--acls={acls}", status=1)["PROBLEM"]
-    assert "'get_weights'" in problem
-    for release in "0.6", "1.11":
+    for release in "0.10", "1.11":
         preflight(f"--rollback-to={release}", *flags, f"--acls={acls}", status=0)

@@ -25,8 +25,6 @@ def release_of(version):
         ("1.7.3-2.0.1", "1.7"),
         ("1.11.0_0.9.0.el9-1", "1.11"),
         ("1.12.0-1", "1.11"),
-        ("1:1.11.0+rust20261201", "0.2"),
-        ("1:1.11.0+rustv0.8.1+20270102", "0.8"),
         ("1:1.11.0+rustv0.10.0+20270104", "0.10"),
         ("1.11.0+rustv0.12.0+20280102-1", "0.12"),
     ],
@@ -35,20 +33,20 @@ def test_a_version_names_its_release(version, release):
     assert release_of(version) == release
 
 
-@pytest.mark.parametrize(("release", "rules"), [("0.1", ["hides_mounts"]), ("0.10", [])])
-def test_release_0_10_does_not_get_the_rules_of_0_1(release, rules):
+@pytest.mark.parametrize(("release", "rules"), [("1.10", ["is_apache", "is_before_1_11"]), ("0.10", [])])
+def test_release_0_10_does_not_get_the_rules_of_1_10(release, rules):
     script = f"release() {{ echo {release}; }}\n"
-    for name in ("hides_mounts", "is_apache", "is_before_1_11"):
+    for name in ("is_apache", "is_before_1_11"):
         function = re.search(rf"(?m)^{name}\(\).*", MACHINE_SH.read_text())[0]
         script += f"{function}\nif {name}; then echo {name}; fi\n"
     assert subprocess.check_output(["sh", "-euc", script], text=True).split() == rules
 
 
-def test_every_release_up_to_this_one_is_a_target():
+def test_every_release_from_0_10_to_this_one_is_a_target():
     current = int((REPOSITORY / "RELEASE").read_text().split(".")[1])
     flags = ["master", "--registry=in_memory", "--ip=127.0.0.1", f"--port={free_port()}"]
 
-    for minor in range(3, current + 1):
+    for minor in range(10, current + 1):
         release = release_of(f"1:1.11.0+rustv0.{minor}.0+20270102")
         assert release == f"0.{minor}"
         preflight(f"--rollback-to={release}", *flags, status=0)

@@ -118,8 +118,7 @@ def test_the_unit_that_runs_counts_and_not_the_idle_one_of_the_package(machine):
 def test_an_entry_counts_only_if_the_unit_that_will_run_requires_it(machine):
     machine.run("mkdir -p /var/lib/mesos/meta /srv/data/files")
     machine.write({"/etc/fstab": f"{ENTRY}\n/srv/disk /srv/data none bind,noauto 0 0"})
-    assert len(findings(machine, options="--rollback-to=0.8")[0]) == 1
-    assert findings(machine, options="--rollback-to=0.7") == [[], []]
+    assert len(findings(machine, options="--rollback-to=0.10")[0]) == 1
     assert findings(machine, options="--rollback-to=1.11") == [[], []]
 
     own = "[Unit]\nRequiresMountsFor=/srv/data/files\n[Service]\nExecStart=/bin/true"

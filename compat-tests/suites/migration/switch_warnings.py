@@ -14,7 +14,7 @@ from harness.cluster import BIN_DIR, plain_environment
 from harness.guarded import mapped, with_volumes
 from harness.linux_agent import linux_agent
 from harness.own_cluster import OwnCluster
-from harness.persistent_volumes import RESOURCES, volume
+from harness.persistent_volumes import volume
 from harness.preflight import preflight
 from harness.sim_agent import SimAgent
 from harness.waiting import eventually
@@ -44,20 +44,6 @@ def simulated(daemons):
     agent = SimAgent(master.address, reserved=reserved, task_reply="TASK_RUNNING")
     with contextlib.closing(agent.register()):
         yield master.address, Batch(master.address, "apps", user="web")
-
-
-def test_a_rollback_to_0_8_warns_of_absolute_paths(daemons):
-    site = OwnCluster(daemons, resources=RESOURCES)
-    disks = [volume("absolute", "/var/lib/db"), volume("relative", "a/b")]
-    Batch(site.master.address, "db").accept(
-        lambda _: [{"type": "CREATE", "create": {"volumes": disks}}]
-    )
-
-    def named():
-        found = preflight("--rollback-to=0.8", site.agent.process.pid, status=0)["warning"]
-        return [text.split("'")[1] for text in found if "at the absolute path" in text]
-
-    assert eventually(named, 60, "a volume is named", 0.5) == ["absolute"]
 
 
 def test_the_plan_names_volumes_over_images_and_those_of_an_executor_in_docker(simulated, tmp_path):
@@ -176,7 +162,7 @@ def test_both_name_the_routes_that_apaches_master_lacks(daemons, tmp_path):
     )
 
 
-def test_a_closed_proxy_gets_a_warning_only_before_a_rollback_that_reopens_it(daemons, tmp_path):
+def test_a_closed_proxy_gets_no_warning(daemons, tmp_path):
     master = daemons(clusters.OurMaster(environment={"MESOS_AGENT_PROXY": "false"})).start()
     assert of_machines(plan_of(tmp_path, master.address), "warning") == {}
 
@@ -184,16 +170,7 @@ def test_a_closed_proxy_gets_a_warning_only_before_a_rollback_that_reopens_it(da
         return "/agent-proxy" in str(preflight(*options, master.process.pid, status=0)["warning"])
 
     assert not names_proxy() and not names_proxy("--rollback-to=1.11")
-    assert names_proxy("--rollback-to=0.8")
-
-    # The warning's remedy ends it.
-    for paths, is_named in ((["/agent-proxy"], True), (["/agent-proxy", "/task-command"], False)):
-        rules = json.dumps({"disabled_endpoints": {"paths": paths}})
-        flags = ["--ip=127.0.0.1", "--port=0", "--registry=in_memory", f"--firewall_rules={rules}"]
-        found = preflight(
-            "--rollback-to=0.8", "master", *flags, status=0, MESOS_AGENT_PROXY="false"
-        )
-        assert ("/agent-proxy" in str(found["warning"])) == is_named
+    assert not names_proxy("--rollback-to=0.10")
 
 
 @pytest.mark.parametrize("given", [{"agent_proxy": "true"}, {}], ids=["open", "default"])
@@ -216,7 +193,7 @@ def test_a_rollback_to_a_release_with_an_open_proxy_by_default_gets_a_warning():
         found = preflight(f"--rollback-to={release}", *flags, status=0, **variables)
         return "to keep them closed" in str(found["warning"])
 
-    assert is_named("0.9") and is_named("0.10") and not is_named("1.11")
+    assert is_named("0.10") and not is_named("1.11")
     assert not is_named("0.10", MESOS_AGENT_PROXY="false")
 
 
@@ -235,17 +212,17 @@ def test_a_guard_that_the_earlier_release_lacks_stops_a_rollback(tmp_path, daemo
     master = ["--ip=127.0.0.1", "--port=0", "--registry=in_memory"]
     agent = [*NO_AGENT, f"--work_dir={tmp_path}/work", f"--runtime_dir={tmp_path}/run"]
     flags = [daemon, *(master if daemon == "master" else agent)]
-    names = "check_user,file_capabilities"
+    names = "check_user,lasting_volumes"
 
     for given, variables in (
         ([f"--disabled_guards={names}"], {}),
         ([], {"MESOS_DISABLED_GUARDS": names}),
     ):
-        found = preflight("--rollback-to=0.9", *flags, *given, status=1, **variables)
+        found = preflight("--rollback-to=0.10", *flags, *given, status=1, **variables)
         (problem,) = found["PROBLEM"]
-        assert "0.9 rejects the guard 'file_capabilities'" in problem
+        assert "0.10 rejects the guard 'lasting_volumes'" in problem
 
-    preflight("--rollback-to=0.9", *flags, "--disabled_guards=check_user", status=0)
+    preflight("--rollback-to=0.10", *flags, "--disabled_guards=file_capabilities", status=0)
     preflight(*flags, f"--disabled_guards={names}", status=0)
     # Apache Mesos ignores the variable.
     preflight("--rollback-to=1.11", *flags, status=0, MESOS_DISABLED_GUARDS=names)

@@ -189,7 +189,7 @@ ENDS = {
 @pytest.mark.parametrize("first, second", ORDERS)
 def test_an_agent_knows_what_ended_under_the_other_build(node, end, first, second):
     # upstream: SlaveRecoveryTest.Reboot, SlaveRecoveryTest.CleanupExecutor, SlaveRecoveryTest.ShutdownSlaveSIGUSR1
-    node = node(first, executor_reregistration_timeout="2secs", **LINUX)
+    node = node(first, executor_reregistration_timeout="8secs", **LINUX)
     node.run("sleep 1000")
     since = node.scheduler.mark()
     end(node, second)

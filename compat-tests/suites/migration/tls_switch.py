@@ -11,8 +11,8 @@ from harness.batch import Batch
 from harness.long import long
 from harness.ports import free_port
 from harness.preflight import preflight
+from harness.waiting import eventually
 from suites.migration.support.migrate import Migrate
-from suites.migration.support.rehearsal_files import programs_of
 from harness.tls_settings import (
     CA,
     Pki,
@@ -148,12 +148,8 @@ def test_the_lowered_level_must_be_removed_for_a_rollback(configure):
 
     lowered = settings | LOWEST_LEVEL
     assert "exits at @SECLEVEL" in problems("--rollback-to=1.11", *flags, **lowered)
-    assert "replace the certificate" in problems("--rollback-to=0.6", *flags, **lowered)
+    preflight("--rollback-to=0.10", *flags, status=0, **lowered)
     preflight("--rollback-to=1.11", *flags, status=0, **settings)
-
-    # OpenSSL 4 accepts this at the default level.
-    unverified = settings | variables(verify_cert=0)
-    assert "replace the certificate" in problems("--rollback-to=0.6", *flags, **unverified)
 
 
 @ours
@@ -301,29 +297,9 @@ def test_preflight_finds_executors_that_relied_on_a_missing_reverse_entry(
 
 
 @ours
-@long
-def test_executors_of_0_6_0_survive_the_handshakes(daemons, pki, monkeypatch):
-    settings = pki.issue() | variables(require_cert=1)
-    let_harness_connect(monkeypatch, settings)
-    master = start_master(daemons, "ours", settings)
-
-    flags = {"executor_environment_variables": json.dumps(settings)}
-    flags["launcher_dir"] = programs_of("0.6.0")
-    agent = start_agent(daemons, "ours", master, settings, **flags)
-    batch = Batch(master.address, "released")
-    batch.start("task", "sleep 1000")
-
-    found = preflight(agent.process.pid, status=0)
-    assert "the running executor" in str(found["ok"])
-    assert "--executor_reregistration_timeout=15secs" in str(found["warning"])
-
-    batch.scheduler.kill("task")
-    assert batch.wait(["task"])[0]["source"] == "SOURCE_EXECUTOR"
-
-
-@ours
-@long
-def test_executors_of_0_6_0_need_their_files(daemons, pki, monkeypatch):
+def test_an_executor_that_starts_a_relay_for_each_connection_needs_its_files(
+    daemons, pki, monkeypatch
+):
     settings = pki.issue()
     let_harness_connect(monkeypatch, settings)
     master = start_master(daemons, "ours", settings)
@@ -331,10 +307,19 @@ def test_executors_of_0_6_0_need_their_files(daemons, pki, monkeypatch):
     # An executor that verifies nothing does not miss its CA file.
     own = pki.issue("executor") | variables(verify_cert=0, ca_file=pki.directory / "absent")
     flags = {"executor_environment_variables": json.dumps(own), "http_command_executor": "true"}
-    flags["launcher_dir"] = programs_of("0.6.0")
+    flags["executor_reregistration_timeout"] = "14secs"
     agent = start_agent(daemons, "ours", master, settings, **flags)
-    batch = Batch(master.address, "released")
-    batch.start("task", "sleep 1000")
+
+    # Executors of 0.6.0 are known by such a child. Here it is the task, which plays a relay.
+    relay = pki.directory / "mesos-tls-relay"
+    shutil.copy("/bin/sh", relay)
+    batch = Batch(master.address, "old")
+    batch.start("task", f"exec {relay} -c 'while sleep 1; do :; done' connect")
+
+    def warnings():
+        return str(preflight(agent.process.pid, status=0)["warning"])
+
+    eventually(lambda: "--executor_reregistration_timeout=15secs" in warnings(), 60, interval=0.5)
 
     key = pki.directory / "executor.key"
     saved = key.rename(pki.directory / "saved.key")
@@ -357,7 +342,6 @@ def test_preflight_names_the_variable_that_accepts_a_certificates_address(pki, n
 
     assert "Set LIBPROCESS_SSL_VERIFY_IPADD=true" in problems(*flags, **settings)
     preflight(*flags, status=0, **settings | variables(verify_ipadd="true"))
-    preflight("--rollback-to=0.6", *flags, status=0, **settings)
 
 
 @pytest.mark.skipif(not shutil.which("javac"), reason="no javac found: install a JDK")

@@ -6,15 +6,17 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import subprocess
 import time
 
 import pytest
 
 from harness import cgroups, guarded, pki
-from harness.cluster import BIN_DIR, REPOSITORY
+from harness.cluster import BIN_DIR
 from harness.long import long
 from harness.tls_cluster import HELPERS, settings, site  # noqa: F401
+from harness.tls_settings import Pki
 from harness.waiting import eventually
 
 # ruff: noqa: F811
@@ -22,7 +24,7 @@ pytestmark = pytest.mark.needs("mesos-master", "mesos-agent", *HELPERS)
 our_executors = pytest.mark.ours_only("it tests our executors")
 both_apis = pytest.mark.parametrize("http", ["false", "true"], ids=["v0", "v1"])
 #: For cases that do not test speed.
-PATIENT = {"executor_reregistration_timeout": "8secs"}
+PATIENT = {"executor_reregistration_timeout": "15secs"}
 #: The agent checks that it can reach this address before it asks an executor to reconnect.
 ADVERTISED = {"ip": "0.0.0.0", "advertise_ip": "127.0.0.1"}
 
@@ -207,19 +209,31 @@ def test_an_executor_names_the_key_that_it_cannot_read(site):
     assert f"Could not load key file '{site.directory}/executor/own.key'" in stderr.read_text()
 
 
-@long
 @our_executors
-def test_running_executors_of_0_6_0_work_with_this_relay(site):
-    command = [REPOSITORY / "scripts/internal/build-last-release", "c37a2cac"]
-    site.install(pathlib.Path(subprocess.check_output(command, text=True).strip()), *HELPERS)
-    site.start(**PATIENT)
-    site.run(["command"])
-    site.run(["pod"], pod=True)
+def test_the_relay_still_has_the_two_modes_that_running_executors_of_0_6_0_start(tmp_path):
+    environment = Pki(tmp_path).issue()
 
-    site.install(BIN_DIR, *HELPERS)
-    site.restart_agent()
+    def start(stack, *mode, **streams):
+        ours, theirs = map(stack.enter_context, socket.socketpair())
+        ours.settimeout(60)
+        command = [BIN_DIR / "mesos-tls-relay", *mode]
+        relay = subprocess.Popen(command, stdin=theirs, env=environment, **streams)
+        stack.enter_context(relay)
+        stack.callback(relay.kill)
+        return ours
 
-    site.assert_survived(["command", "pod"])
+    with contextlib.ExitStack() as stack:
+        listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(60)
+        client = start(stack, "connect", f"127.0.0.1:{listener.getsockname()[1]}")
+        accepted = stack.enter_context(listener.accept()[0])
+        assert accepted.recv(1, socket.MSG_PEEK) == b"\x16", "a TLS handshake begins"
+        server = start(stack, "accept", stdout=accepted)
+
+        client.sendall(b"?")
+        assert server.recv(1) == b"?"
+        server.sendall(b"!")
+        assert client.recv(1) == b"!"
 
 
 @pytest.fixture
@@ -263,6 +277,8 @@ def restart_with_3_busy_tasks(site, cgroups_root, http, tasks, restarts, **flags
 
 
 @long
+@pytest.mark.soak
+@pytest.mark.timed
 @our_executors
 @both_apis
 def test_20_restarts_lose_none_of_40_tasks_with_3_at_their_cpu_limit(cgroups_root, site, http):

@@ -31,6 +31,7 @@ def single(own_master, tmp_path):
 
 
 @ours
+@pytest.mark.timed
 def test_masters_die_one_by_one_and_a_dead_agent_keeps_its_name(daemons, zookeeper, path, tmp_path):  # noqa: F811
     site = Ensemble(daemons, zookeeper.url(path), tmp_path, agent_ping_timeout="1secs")
     mesos = site.mesos
@@ -243,6 +244,7 @@ def test_events_show_drains(single, agents):
 
 
 @ours
+@pytest.mark.timed
 def test_the_time_until_a_disconnected_agent_is_unreachable_counts_pings(own_master, agents):
     master = own_master(agent_ping_timeout="2secs", max_agent_ping_timeouts=40)
     agent, seconds = agents(of=master), []
@@ -258,6 +260,7 @@ def test_the_time_until_a_disconnected_agent_is_unreachable_counts_pings(own_mas
 
 
 @ours
+@pytest.mark.timed
 def test_a_dead_agents_name_does_not_remove_its_successor(own_master, agents, tmp_path):
     master = own_master(agent_ping_timeout="1secs")
     mesos, dead = Mesos(tmp_path, master.address), agents(of=master, pings=False)

@@ -11,6 +11,7 @@ from harness.waiting import eventually
 pytestmark = [pytest.mark.needs("mesos"), pytest.mark.ours_only("Apache Mesos has no such report")]
 
 
+@pytest.mark.timed
 def test_an_unreachable_agent_is_no_finding_once_it_has_a_successor(own_master, daemons, tmp_path):
     master = own_master(agent_ping_timeout="1secs")
     mesos = Mesos(tmp_path, master.address)

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from harness import http, privileges
+from harness import privileges
 from harness.cli import Mesos
 from harness.cluster import Cluster, OurMaster
 from harness.long import long
@@ -168,10 +168,11 @@ def test_under_apaches_master_the_command_says_what_it_could_not_check(site):
     assert states(site) == {"node1": "active"}
 
 
+@long
 @pytest.mark.skipif(
     not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --long sets it"
 )
-def test_the_command_says_so_if_the_master_cannot_confirm_the_disks(site):
+def test_a_master_of_the_last_release_confirms_the_disks(site):
     master = OurMaster()
     master.program = RELEASED / "mesos-master"
     site.master = site.daemons(master.start())
@@ -179,7 +180,6 @@ def test_the_command_says_so_if_the_master_cannot_confirm_the_disks(site):
     site.add_agent()
     site.drain(f"node1 {PATIENT}")
 
-    can_confirm = "agent_checked" in http.get_json(master.address, "/master/doctor?agent=any")
     with site.mesos.running(f"agent undrain node1 {PATIENT}") as (process, sees):
         assert process.wait(400) == 0, sees("")
-        assert ("Not checked: the disks and Docker of node1" in sees("")) != can_confirm
+        assert "Not checked" not in sees("")

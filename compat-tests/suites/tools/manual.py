@@ -283,7 +283,7 @@ def test_the_version_names_this_build_where_no_parser_reads(program):
 
 
 def test_preflight_and_the_manual_name_what_stands_in_the_way_back(tmp_path):
-    assert re.search(r"`--log_format` .* Since Mesos in Rust 0\.1\.", (REPOSITORY / "docs/reference/flags.md").read_text())
+    assert re.search(r"`--log_format` .* Not in Apache Mesos\.", (REPOSITORY / "docs/reference/flags.md").read_text())
     (tmp_path / "resources").write_text("cpus:1", encoding="utf-16")
     flags = ["--master=127.0.0.1:1", f"--work_dir={tmp_path}", "--log_format=json", f"--resources=file://{tmp_path}/resources"]
     said = subprocess.run([BIN_DIR / "mesos-preflight", "agent", *flags], env={"MESOS_MAX_CONCURRENT_LAUNCHES": "1"}, capture_output=True, text=True)

@@ -5,7 +5,6 @@ import os
 import re
 import shlex
 import signal
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -134,6 +133,7 @@ def test_only_one_of_several_simultaneous_starts_launches(cluster_with):
 
 
 @long
+@pytest.mark.timed
 def test_a_partition_and_a_lost_agent_end_with_three_replicas(cluster_with, tmp_path):
     service, nodes = cluster_with(3, **QUICK_PINGS)
     service.start()
@@ -331,9 +331,8 @@ def test_an_update_and_its_failure_outlast_sigkill_and_failovers(target, daemons
 
 @long
 def test_the_last_release_and_this_one_take_over_each_others_services(cluster_with):
-    program = RELEASED / "mesos"
-    if not program.exists() or subprocess.run([program, "run", "-h"]).returncode:
-        pytest.skip("COMPAT_RELEASED is not 0.6.0 or later: scripts/test --long sets it")
+    if not RELEASED.exists():
+        pytest.skip("COMPAT_RELEASED is not set: scripts/test --long sets it")
     service, _ = cluster_with(2)
     ours = service.mesos.environment
     released = ours | {"PATH": f"{RELEASED}:{ours['PATH']}"}

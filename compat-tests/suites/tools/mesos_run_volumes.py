@@ -213,14 +213,15 @@ def test_jobs_are_listed_with_times_and_a_missing_one_is_explained(mesos):
 
 @long
 @pytest.mark.open_cluster("it names a principal of its own")
-def test_an_abbreviated_command_line_of_the_last_release_keeps_its_replica(cluster, tmp_path):
+def test_a_command_line_of_the_last_release_keeps_its_replica(cluster, tmp_path):
     if not (RELEASED / "mesos").exists():
         pytest.skip("COMPAT_RELEASED is not set: scripts/test --long sets it")
     mesos = Mesos(tmp_path, cluster.master.address)
     (tmp_path / "secret").write_text("unused")
     words = (
-        f"run --n web --rep 1 --up --cp 0.2 --me 64 --e A=1 --en B=2 --po 80 --por --ro dev "
-        f"--pr ann --secret {tmp_path}/secret --health-tcp --health-s 10m --gr 1s -- sleep 600"
+        "run --name web --replicas 1 --update --cpus 0.2 --mem 64 --env A=1 --env B=2 --port 80 "
+        f"--port --role dev --principal ann --secret-file {tmp_path}/secret --health-tcp "
+        "--health-start-period 10m --grace-period 1s -- sleep 600"
     )
     ours = mesos.environment
     released = ours | {"PATH": f"{RELEASED}:{ours['PATH']}"}

@@ -123,7 +123,7 @@ groups:
           summary: "{{ $value }} frameworks or roles have the finding {{ $labels.finding }}. Run mesos doctor."
           runbook: docs/runbooks/README.md
       - alert: MesosDataAtRisk
-        expr: mesos_master_findings{finding=~"volumes_hidden|volumes_unmounted|disk_read_only|work_dir_replaced"} > 0
+        expr: mesos_master_findings{finding=~"volumes_unmounted|disk_read_only|work_dir_replaced"} > 0
         for: 2m
         labels: {severity: critical}
         annotations:

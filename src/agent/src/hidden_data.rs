@@ -1,10 +1,12 @@
 //! Finds hidden mounts, and the *diverted writes* that went to a mount point instead of its volume or disk. Changes nothing.
 //!
-//! Releases up to 0.5.0 bound the work directory over itself, which hid the mounts below it. The mount tables show that only
-//! until a reboot, so `volumes` also reads from the checkpoints where volumes were mounted. `monitor` reports the findings and
-//! keeps their sandboxes from garbage collection.
+//! Apache Mesos binds the work directory over itself under a private root, which hides the disks
+//! below it. Releases up to 0.5.0 also hid the volumes of running tasks, and those tasks and their
+//! sandboxes can still exist. The mount tables show that only until a reboot, so `volumes` also
+//! reads from the checkpoints where volumes were mounted. `mesos-preflight` reports the findings,
+//! and `collection` keeps their sandboxes from garbage collection.
 
-mod monitor;
+mod collection;
 mod view;
 mod volumes;
 
@@ -12,16 +14,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
-use containerizer::{ContainerId, paths, shared_mounts};
+use containerizer::{paths, shared_mounts};
 use linux::mounts::{self, Mount};
 
-pub use self::monitor::Monitor;
+pub use self::collection::RemovalCheck;
 use self::view::{Expected, View};
 use self::volumes::MountPoint;
 use crate::recovery::directories;
 
 /// Where operators find the repair.
-pub const REMEDY: &str = "see docs/operate/hidden-volumes.md before you restart its task or reboot";
+pub const REMEDY: &str = "see docs/runbooks/volume-data.md before you restart its task or reboot";
 
 /// The components of `AGENT/frameworks/ID/executors/ID/runs/ID`.
 const SANDBOX_DEPTH: usize = 7;
@@ -79,12 +81,15 @@ impl Places {
         (!rest.as_os_str().is_empty()).then_some((sandbox, rest))
     }
 
-    /// Including those of earlier agent IDs. Lazy, because a list of all would take megabytes.
-    fn all_sandboxes(&self) -> impl Iterator<Item = PathBuf> {
-        self.directories_in(PathBuf::new())
-            .flat_map(|agent| self.directories_in(agent.join("frameworks")))
-            .flat_map(|framework| self.directories_in(framework.join("executors")))
-            .flat_map(|executor| self.directories_in(executor.join("runs")))
+    /// The sandbox that contains `path`, or all that are below it. Both are relative to the
+    /// directory of all sandboxes.
+    fn sandboxes_near(&self, path: &Path) -> Vec<PathBuf> {
+        let start: PathBuf = path.iter().take(SANDBOX_DEPTH).collect();
+        let levels = start.iter().count()..SANDBOX_DEPTH;
+        levels.fold(vec![start], |found, _| {
+            let below = found.into_iter().flat_map(|one| self.directories_in(one));
+            below.collect()
+        })
     }
 
     /// `parent` and the results are relative to the directory of all sandboxes.
@@ -101,52 +106,34 @@ impl Places {
     }
 }
 
-/// The sandboxes that hold diverted writes, or may yet get some. Those of later tasks cannot.
+/// Looks beneath the mount points in sandboxes, and beneath disks.
 #[derive(Debug)]
-pub struct Survey {
+pub struct Inspector {
     places: Places,
     /// For each sandbox, the mounts in it that were hidden on the host or in a container.
-    suspects: BTreeMap<PathBuf, BTreeSet<PathBuf>>,
+    hidden: BTreeMap<PathBuf, BTreeSet<PathBuf>>,
 }
 
-impl Survey {
-    /// Looks at every sandbox once. Blocks.
-    pub fn new(places: Places) -> io::Result<Survey> {
+impl Inspector {
+    /// Notes the hidden mounts, because a container's table ends with it, and checkpoints do not
+    /// name every volume.
+    pub fn new(places: Places) -> io::Result<Inspector> {
         let table = mounts::table()?;
-        let is_covered = mounts::is_covered(&table, &places.work_dir);
-        let mut hidden = mounts::hidden_below(&table, &places.sandboxes);
-        if is_covered {
+        let mut paths = mounts::hidden_below(&table, &places.sandboxes);
+        if mounts::is_covered(&table, &places.work_dir) {
             // Host volumes and those of nested containers are mounted only in the container.
-            for container in shared_mounts::of_containers(&places.runtime_dir) {
-                hidden.extend(mounts::hidden_below(&container.table, &places.sandboxes));
+            for of_container in shared_mounts::of_containers(&places.runtime_dir) {
+                paths.extend(mounts::hidden_below(&of_container, &places.sandboxes));
             }
         }
-        let mut survey = Survey {
-            places,
-            suspects: BTreeMap::new(),
-        };
-        for (sandbox, name) in hidden.iter().filter_map(|path| survey.places.split(path)) {
-            survey.suspects.entry(sandbox).or_default().insert(name);
+        let mut hidden: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for (sandbox, name) in paths.iter().filter_map(|path| places.split(path)) {
+            hidden.entry(sandbox).or_default().insert(name);
         }
-        if !survey.places.mounts_volumes {
-            return Ok(survey);
-        }
-        let view = View::new(&survey.places.sandboxes, &table);
-        for sandbox in survey.places.all_sandboxes() {
-            // A container that is older than the cover does not receive later mounts either.
-            let is_at_risk = is_covered && survey.places.may_be_running(&sandbox);
-            if is_at_risk
-                || !survey
-                    .diverted_in(&view, &sandbox)
-                    .is_ok_and(|found| found.is_empty())
-            {
-                survey.suspects.entry(sandbox).or_default();
-            }
-        }
-        Ok(survey)
+        Ok(Inspector { places, hidden })
     }
 
-    /// What is wrong now. Blocks.
+    /// What is wrong now. Looks at every sandbox, and blocks.
     pub fn findings(&self) -> io::Result<BTreeSet<Finding>> {
         let places = &self.places;
         let table = mounts::table()?;
@@ -154,9 +141,15 @@ impl Survey {
         hidden.extend(mounts::hidden_below(&table, &places.runtime_dir));
         let mut diverted = self.diverted_from_disks(&table);
         let view = View::new(&places.sandboxes, &table);
-        for (sandbox, names) in &self.suspects {
+        for sandbox in places.sandboxes_near(Path::new("")) {
             // One that cannot be read must not conceal the others. Garbage collection keeps it.
-            diverted.extend(self.diverted_in(&view, sandbox).unwrap_or_default());
+            let points = self.mount_points(&sandbox).unwrap_or_default();
+            diverted.extend(
+                self.diverted_in(&view, &sandbox, points)
+                    .unwrap_or_default(),
+            );
+        }
+        for (sandbox, names) in &self.hidden {
             if places.may_be_running(sandbox) {
                 hidden.extend(
                     names
@@ -171,49 +164,37 @@ impl Survey {
             .collect())
     }
 
-    fn may_get_worse(&self) -> bool {
-        self.suspects
-            .keys()
-            .any(|sandbox| self.places.may_be_running(sandbox))
-    }
-
-    /// Diverted writes in a sandbox above or below `path`, which is relative to the directory of all sandboxes.
-    fn diverted_near(&self, path: &Path) -> io::Result<Option<PathBuf>> {
-        let is_near = |sandbox: &&PathBuf| sandbox.starts_with(path) || path.starts_with(sandbox);
-        let near: Vec<&PathBuf> = self.suspects.keys().filter(is_near).collect();
-        if near.is_empty() {
-            return Ok(None);
+    /// The diverted writes in one sandbox, which is relative to the directory of all sandboxes.
+    fn diverted_now(&self, sandbox: &Path) -> io::Result<Vec<PathBuf>> {
+        let points = self.mount_points(sandbox)?;
+        if points.is_empty() {
+            return Ok(Vec::new());
         }
         let table = mounts::table()?;
-        let view = View::new(&self.places.sandboxes, &table);
-        for sandbox in near {
-            if let Some(found) = self.diverted_in(&view, sandbox)?.pop() {
-                return Ok(Some(found));
-            }
+        self.diverted_in(&View::new(&self.places.sandboxes, &table), sandbox, points)
+    }
+
+    fn mount_points(&self, sandbox: &Path) -> io::Result<Vec<MountPoint>> {
+        let hidden = self.hidden.get(sandbox);
+        if hidden.is_none() && !self.places.mounts_volumes {
+            return Ok(Vec::new());
         }
-        Ok(None)
-    }
-
-    /// Diverted writes in the sandbox of a nested container.
-    fn diverted_in_nested(&self, id: &ContainerId) -> io::Result<Option<PathBuf>> {
-        let Some(sandbox) = self
-            .suspects
-            .keys()
-            .find(|sandbox| sandbox.ends_with(&id.root().value))
-        else {
-            return Ok(None);
-        };
-        let nested = paths::nested_sandbox(&self.places.sandboxes.join(sandbox), &id.to_string());
-        let table = mounts::table()?;
-        let view = View::new(&self.places.sandboxes, &table);
-        let found = self.diverted_in(&view, sandbox)?;
-        Ok(found.into_iter().find(|path| path.starts_with(&nested)))
-    }
-
-    fn diverted_in(&self, view: &View<'_>, sandbox: &Path) -> io::Result<Vec<PathBuf>> {
         let mut points = volumes::mount_points(&self.places.checkpoints.join(sandbox))?;
-        let hidden = self.suspects.get(sandbox).into_iter().flatten();
-        points.extend(hidden.map(|path| MountPoint::at(path)));
+        points.extend(
+            hidden
+                .into_iter()
+                .flatten()
+                .map(|path| MountPoint::at(path)),
+        );
+        Ok(points)
+    }
+
+    fn diverted_in(
+        &self,
+        view: &View<'_>,
+        sandbox: &Path,
+        points: Vec<MountPoint>,
+    ) -> io::Result<Vec<PathBuf>> {
         let mut found = Vec::new();
         for point in points {
             let path = sandbox.join(&point.path);

@@ -75,7 +75,7 @@ pub struct Context {
     /// For usage and status, and for containers that are launched by calls.
     pub containerizer: Containerizer,
     /// Knows the sandboxes that must not be removed.
-    pub hidden_data: Arc<crate::hidden_data::Monitor>,
+    pub hidden_data: Arc<crate::hidden_data::RemovalCheck>,
     /// `--work_dir`, absolute.
     pub work_dir: String,
     /// Resource providers that the agent runs.

@@ -5,7 +5,7 @@
 //! * [`shell`]: the loop that feeds the core and carries out its effects; [`intake`] decodes messages before they
 //!   reach it, [`storage`] makes checkpoints durable, [`recovery`] reads them, [`streams`] are the executors' event
 //!   streams, which may come through the [`executor_socket`].
-//! * [`hidden_data`]: mounts that an earlier release hid, and the writes that missed them.
+//! * [`hidden_data`]: mounts that an earlier agent hid, and the writes that missed them.
 //! * [`strays`]: the sandboxes that no checkpoint names.
 //! * [`local_providers`]: resource providers that the agent itself runs.
 //! * [`http`]: the endpoints and APIs; [`views`]: what they show, built from snapshots; [`metrics`].

@@ -25,7 +25,7 @@ use zookeeper::MasterDetector;
 
 use self::clock::Clock;
 use self::detection::Detection;
-use crate::hidden_data::Monitor;
+use crate::hidden_data::RemovalCheck;
 use crate::hooks::HookCalls;
 use crate::old_sandboxes::OldSandboxes;
 use crate::recovery::HistoryReader;
@@ -133,7 +133,7 @@ pub struct Parts {
     /// Reads the rest.
     pub history: HistoryReader,
     /// Knows the sandboxes that must not be collected.
-    pub hidden_data: Arc<Monitor>,
+    pub hidden_data: Arc<RemovalCheck>,
     /// For the sandboxes that no checkpoint names.
     pub strays: strays::Settings,
 }
@@ -146,7 +146,7 @@ pub struct Shell {
     /// Given to the task that forwards them, once containers are recovered.
     notices: Option<mpsc::UnboundedReceiver<Notice>>,
     history: HistoryReader,
-    hidden_data: Arc<Monitor>,
+    hidden_data: Arc<RemovalCheck>,
     old_sandboxes: Arc<OldSandboxes>,
     pub(crate) strays: Arc<Strays>,
     files: Files,

@@ -12,7 +12,6 @@ use libprocess::http::passwords::Passwords;
 use proto::mesos::Task;
 
 use crate::flags::AgentFlags;
-use crate::hidden_data::Monitor;
 use crate::launch_phase::{LaunchPhase, phases};
 use crate::recovery::to_time;
 use crate::shell::Handle;
@@ -20,14 +19,12 @@ use crate::strays::Strays;
 
 const MOST_LAUNCHES: usize = 200;
 const MOST_STUCK_GROUPS: usize = 20;
-const MOST_HIDDEN_DATA: usize = 100;
 const MOST_UNMOUNTED_VOLUMES: usize = 100;
 
 pub struct Reporter {
     handle: Handle,
     containerizer: Containerizer,
     outages: Outages,
-    hidden_data: Arc<Monitor>,
     strays: Arc<Strays>,
     grace_period: f64,
     directories: Vec<Directory>,
@@ -40,7 +37,6 @@ impl Reporter {
         handle: &Handle,
         containerizer: &Containerizer,
         outages: Outages,
-        hidden_data: Arc<Monitor>,
         strays: Arc<Strays>,
         http_credentials: Passwords,
     ) -> Self {
@@ -52,7 +48,6 @@ impl Reporter {
             handle: handle.clone(),
             containerizer: containerizer.clone(),
             outages,
-            hidden_data,
             strays,
             grace_period: grace_period.to_std().as_secs_f64(),
             directories: directories_of_flags(flags),
@@ -70,7 +65,6 @@ impl Reporter {
             plugins: self.outages.current(),
             launches: self.launches(&snapshot),
             stuck: blocking_writers(&snapshot).chain(self.stuck()).collect(),
-            hidden_data: self.hidden_data(),
             unmounted_volumes: Some(Self::volumes(
                 &snapshot,
                 self.containerizer.unmounted_volumes(),
@@ -85,19 +79,6 @@ impl Reporter {
             ),
             ..Vitals::default()
         })
-    }
-
-    fn hidden_data(&self) -> Vec<String> {
-        let findings = self.hidden_data.findings();
-        let mut lines: Vec<String> = findings
-            .iter()
-            .take(MOST_HIDDEN_DATA)
-            .map(ToString::to_string)
-            .collect();
-        if let more @ 1.. = findings.len() - lines.len() {
-            lines.push(format!("{more} more are in its log"));
-        }
-        lines
     }
 
     fn volumes(

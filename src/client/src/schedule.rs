@@ -15,7 +15,7 @@ const PRECONDITION_FAILED: u16 = 412;
 /// A schedule as a master showed it.
 pub struct ShownSchedule {
     pub schedule: Schedule,
-    /// Absent if ACLs hide windows, and with Apache Mesos and releases before 0.8.
+    /// Absent if ACLs hide windows, and with Apache Mesos.
     pub version: Option<HeaderValue>,
 }
 

@@ -31,7 +31,7 @@ pub const ASKER: &str = "doctor-";
 pub struct Vitals {
     /// The Git revision.
     pub build: Option<String>,
-    /// Such as `0.9.0`. Absent before that release.
+    /// Such as `0.10.0`.
     pub release: Option<String>,
     /// In seconds since 1970.
     pub certificate_expiry: Option<i64>,
@@ -51,7 +51,7 @@ pub struct Vitals {
     pub principals_without_secret: Vec<String>,
     /// A master's `--quorum`.
     pub quorum: Option<usize>,
-    /// A master's `--agent_proxy`. Absent up to release 0.9.0.
+    /// A master's `--agent_proxy`.
     pub agent_proxy: Option<bool>,
     /// The host names of removed agents that a master knows, by agent ID.
     pub hostnames: BTreeMap<String, String>,
@@ -72,9 +72,7 @@ pub struct Vitals {
     pub launches: Option<Vec<Launch>>,
     /// An agent's stuck containers, grouped by what they wait for.
     pub stuck: Vec<StuckContainers>,
-    /// An agent's hidden mounts and diverted writes, as lines for operators.
-    pub hidden_data: Vec<String>,
-    /// Absent if the agent's release mounts no volume whose path has a `/`.
+    /// The lasting volumes that an agent's containers run without.
     pub unmounted_volumes: Option<Vec<UnmountedVolume>>,
     /// The volumes that a group's task has in mode RW, but may not write to.
     pub unwritable_volumes: Vec<UnmountedVolume>,

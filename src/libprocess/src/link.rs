@@ -18,7 +18,7 @@
 //! After a reset or a close, the link [probes](Link::interrupt) in the same way. It breaks
 //! unless the session continues.
 //!
-//! Apache Mesos and releases before 0.6 send no greeting. The [`Resend`] rules of the messages in doubt then decide.
+//! Apache Mesos sends no greeting. The [`Resend`] rules of the messages in doubt then decide.
 
 mod registration;
 mod resend;

@@ -186,7 +186,7 @@ async fn listed(replica: &Upid, changes: &mut watch::Receiver<Members>) -> Membe
     members.map(|members| members.clone()).unwrap_or_default()
 }
 
-/// Apache Mesos and releases before 0.4.0 respond with 404.
+/// Apache Mesos responds with 404.
 pub async fn claim_of(master: Address) -> Option<Claim> {
     tokio::time::timeout(TIMEOUT, request_claim(master))
         .await

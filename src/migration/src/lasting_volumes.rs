@@ -29,7 +29,7 @@ mod users;
 use guards::Guard;
 use resources::unmounted::is_mountable;
 
-pub use self::agent::{Agent, Isolators, LAST_THAT_RUNS_WITHOUT, LAST_THAT_SKIPS, Local, Origin};
+pub use self::agent::{Agent, Isolators, LAST_THAT_RUNS_WITHOUT, Local, Origin};
 pub use self::group::{Group, Launch, ended, groups};
 pub use self::obstacle::Obstacle;
 pub use self::skipped::{Cause, Skipped};

@@ -7,8 +7,8 @@
 //! what each needs; [`peers`] asks who serves an address; [`libraries`] finds who needs what else Apache
 //! Mesos installed, [`extensions`] the settings that it would not accept. What it prints has no [`secrets`] in it.
 //! [`upgrade`] and [`rollback`] have the rules for each older release. [`tasks`] names those that a restart would end.
-//! [`mounts`] names hidden volumes. [`tls`] tries handshakes. [`access_files`] checks credentials
-//! and ACLs for a rollback, and [`volumes`] and [`linked_work_dir`] the persistent volumes.
+//! [`mounts`] names hidden disks. [`tls`] tries handshakes. [`access_files`] checks credentials
+//! for a rollback, and [`volumes`] and [`linked_work_dir`] the persistent volumes.
 //! [`required_mounts`] checks what the systemd units would mount, [`disks`] the collection of
 //! sandboxes and images, and [`guard_notes`] the next launch of each container.
 
@@ -59,6 +59,8 @@ With a PID, uses the flags, environment and working directory of that running ma
 If mesos-init-wrapper started it, uses the current settings under /etc, and names those that differ.
 Otherwise, uses FLAGS and the MESOS_* environment variables as the daemon would.
 
+A running daemon of Mesos in Rust must be of release 0.10.0 or later.
+
 For an agent, it names the tasks that the restart would end. Tasks of frameworks without checkpointing are warnings.
 
 With TLS, it tries handshakes as a server and with the daemon's peers, including executors.
@@ -68,7 +70,7 @@ A check that could not be made is a warning that starts with 'not checked'. It d
 With -o json or --output=json, it prints one JSON object.
 
 With --rollback-to, such as --rollback-to=1.7, it also reports what keeps that release of Apache Mesos (1.4 to 1.11)
-or of Mesos in Rust (0.1 or later) from taking over from this release.
+or of Mesos in Rust (0.10 or later) from taking over from this release.
 The rules are those of its last patch release.
 
 With --fstab, it checks only whether the packages' systemd units would mount an unused entry of
@@ -168,14 +170,12 @@ pub fn main() -> ExitCode {
     if arguments.get(1..).is_some_and(|rest| rest == ["--fstab"]) {
         return check_fstab();
     }
-    let Ok(rollback_to) = take_rollback_target(&mut arguments) else {
-        logging::errln!(
-            "{ROLLBACK_TO} needs a release from {} to {}, or from 0.1 to 0.{}\n",
-            Release::OLDEST,
-            Release::CURRENT,
-            own_minor()
-        );
-        return usage();
+    let rollback_to = match take_rollback_target(&mut arguments) {
+        Ok(target) => target,
+        Err(text) => {
+            logging::errln!("{text}\n");
+            return usage();
+        }
     };
     let Some(is_json) = take_format(&mut arguments) else {
         logging::errln!("The output format must be json or table\n");
@@ -285,8 +285,8 @@ fn own_minor() -> u32 {
     stout::Version::parse(logging::version::RELEASE).map_or(0, |release| release.minor)
 }
 
-/// Removes `--rollback-to=RELEASE` from the arguments. The error is a release that is not supported.
-fn take_rollback_target(arguments: &mut Vec<String>) -> Result<Option<Release>, ()> {
+/// Removes `--rollback-to=RELEASE` from the arguments. The error says what is supported.
+fn take_rollback_target(arguments: &mut Vec<String>) -> Result<Option<Release>, String> {
     let Some(at) = arguments
         .iter()
         .position(|argument| argument.starts_with(ROLLBACK_TO))
@@ -294,12 +294,28 @@ fn take_rollback_target(arguments: &mut Vec<String>) -> Result<Option<Release>, 
         return Ok(None);
     };
     let argument = arguments.remove(at);
-    let version = stout::Version::parse(&argument[ROLLBACK_TO.len()..]).map_err(drop)?;
-    let apache = Release::Apache(version.minor);
-    match version.major {
-        0 if (1..=own_minor()).contains(&version.minor) => Ok(Some(Release::Own(version.minor))),
-        1 if (Release::OLDEST..=Release::CURRENT).contains(&apache) => Ok(Some(apache)),
-        _ => Err(()),
+    let (oldest, newest) = (Release::OLDEST_OWN, Release::Own(own_minor()));
+    let version = stout::Version::parse(&argument[ROLLBACK_TO.len()..]);
+    let target = version.ok().and_then(|version| match version.major {
+        0 => Some(Release::Own(version.minor)),
+        1 => Some(Release::Apache(version.minor)),
+        _ => None,
+    });
+
+    match target {
+        Some(target) if (Release::OLDEST..=Release::CURRENT).contains(&target) => Ok(Some(target)),
+        Some(target) if (oldest..=newest).contains(&target) => Ok(Some(target)),
+        Some(target) if target.is_own() && target < oldest => Err(format!(
+            "This release does not roll back to {}. Roll back to {oldest}.0 first, and go on from \
+             there by the manual of {oldest}.0",
+            target.name()
+        )),
+        _ => Err(format!(
+            "{ROLLBACK_TO} needs a release of Apache Mesos from {} to {}, or of Mesos in Rust from \
+             {oldest} up to this one",
+            Release::OLDEST,
+            Release::CURRENT
+        )),
     }
 }
 

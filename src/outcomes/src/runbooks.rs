@@ -50,7 +50,6 @@ const RUNBOOKS: &[(&str, &str)] = &[
     ("subroles_outside_quota", "quota-not-kept"),
     ("updates_unacknowledged", "kill-stuck"),
     ("version_skew", "version-skew"),
-    ("volumes_hidden", "volume-data"),
     ("volumes_undeleted", "disk-full"),
     ("volumes_unmounted", "volume-data"),
     ("volumes_unusable", "reservations-unused"),

@@ -1,4 +1,4 @@
-//! Persistent volumes that Apache Mesos and releases before 0.8.0 do not mount. Their tasks run all
+//! Persistent volumes that Apache Mesos does not mount. Their tasks run all
 //! the same.
 
 use std::fmt;

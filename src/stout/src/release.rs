@@ -7,7 +7,7 @@ use std::fmt;
 pub enum Release {
     /// `Apache(7)` is Apache Mesos 1.7, as of its last patch release.
     Apache(u32),
-    /// `Own(2)` is Mesos in Rust 0.2.
+    /// `Own(11)` is Mesos in Rust 0.11.
     Own(u32),
 }
 
@@ -16,6 +16,8 @@ impl Release {
     pub const OLDEST: Release = Release::Apache(4);
     /// The release that Mesos in Rust replaces.
     pub const CURRENT: Release = Release::Apache(11);
+    /// The oldest release of ours from which a running cluster upgrades, and to which it rolls back.
+    pub const OLDEST_OWN: Release = Release::Own(10);
 
     /// Apache's release with a version such as `1.7` or `1.7.3`. Versions before 1.0 count as 1.0.
     pub fn of(version: &str) -> Option<Release> {
@@ -60,6 +62,6 @@ mod tests {
         assert_eq!(Release::of("1.7"), Release::of("1.7.3-rc1"));
         assert!(Release::of("0.28.2").is_some_and(|release| release < Release::OLDEST));
         assert_eq!(Release::of("latest"), None);
-        assert!(Release::Own(1) > Release::CURRENT);
+        assert!(Release::OLDEST_OWN > Release::CURRENT);
     }
 }

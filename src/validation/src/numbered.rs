@@ -1,7 +1,7 @@
 //! Which reregistration a message is, or answers.
 //!
-//! The schema has no field for this, so it travels in a tag beside the message. Apache Mesos and
-//! releases before 0.8 send none, and ignore it.
+//! The schema has no field for this, so it travels in a tag beside the message. Apache Mesos
+//! sends none, and ignores it.
 
 use bytes::Bytes;
 use proto::{DecodeError, Member, UnknownFields};

@@ -20,7 +20,7 @@ stout::flags! {
         cgroups_limit_swap: bool = false, Implemented;
         /// Maximum number of processes and threads in each new Mesos container, including
         /// its executor and nested containers. Requires the isolator `cgroups/pids`.
-        cgroups_pids_limit: Option<u64>, Implemented, since Own(5);
+        cgroups_pids_limit: Option<u64>, Implemented, since Own;
         /// Report the number of processes and threads in each container's statistics.
         cgroups_cpu_enable_pids_and_tids_count: bool = false, Implemented;
         /// Primary (upper 16 bits) part of the class IDs that `cgroups/net_cls` assigns,

@@ -20,7 +20,7 @@ stout::flags! {
         /// Run the Docker containers of non-root users as those users, and reject
         /// `privileged`, host paths and most `parameters`. Without this flag, anyone who
         /// can launch a Docker container can become root on this machine.
-        docker_unprivileged: bool = false, Implemented, since Own(2);
+        docker_unprivileged: bool = false, Implemented, since Own;
         /// Deprecated. Time that Docker waits for a container to stop before killing it.
         /// Use the task's kill policy instead.
         docker_stop_timeout: Duration = Duration::ZERO, Implemented;

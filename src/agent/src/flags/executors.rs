@@ -15,19 +15,19 @@ stout::flags! {
         /// Maximum number of executors that start at a time; others are queued in
         /// TASK_STAGING. Launches with URIs or an image are counted separately. The
         /// default is 4 per core, and at least 16.
-        max_concurrent_launches: Option<usize>, Implemented, check max_concurrent_launches, since Own(2);
+        max_concurrent_launches: Option<usize>, Implemented, check max_concurrent_launches, since Own;
         /// Maximum number of containers that fetch URIs from the same servers at a time;
         /// others are queued. The default is 128.
-        max_concurrent_fetches: Option<usize>, Implemented, check max_concurrent_fetches, since Own(3);
+        max_concurrent_fetches: Option<usize>, Implemented, check max_concurrent_fetches, since Own;
         /// Maximum number of image pulls from one registry at a time, and of `docker
         /// pull` commands for one image; others are queued. The default is 8.
-        max_concurrent_pulls: Option<usize>, Implemented, check max_concurrent_pulls, since Own(3);
+        max_concurrent_pulls: Option<usize>, Implemented, check max_concurrent_pulls, since Own;
         /// Maximum number of layers that one image pull downloads at a time. The default
         /// is 4.
-        max_concurrent_layer_downloads: Option<usize>, Implemented, check max_concurrent_layer_downloads, since Own(3);
+        max_concurrent_layer_downloads: Option<usize>, Implemented, check max_concurrent_layer_downloads, since Own;
         /// Maximum number of image layers that are unpacked at a time, and of root file
         /// systems that are copied; others are queued. The default is 8.
-        max_concurrent_unpacks: Option<usize>, Implemented, check max_concurrent_unpacks, since Own(3);
+        max_concurrent_unpacks: Option<usize>, Implemented, check max_concurrent_unpacks, since Own;
         /// Time that a new executor has to register before its container is destroyed.
         /// Time in the queues of the `--max_concurrent_*` flags does not count.
         executor_registration_timeout: Duration = Duration::from_mins(1), Implemented;

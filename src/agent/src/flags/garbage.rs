@@ -20,7 +20,7 @@ stout::flags! {
         /// Also garbage collect the sandboxes that no checkpoint names and that Apache Mesos
         /// or a release before 0.7.0 created. The agent's log lists them. They may hold the
         /// only copy of some data. `--gc_delay` counts from when the agent finds them unused.
-        gc_untracked_sandboxes: bool = false, Implemented, since Own(7);
+        gc_untracked_sandboxes: bool = false, Implemented, since Own;
         /// How often the agent checks disk usage to decide which sandboxes to delete.
         disk_watch_interval: Duration = Duration::from_mins(1), Implemented;
         /// How often `disk/du`, or `disk/xfs` with `--xfs_kill_containers`, checks the disk
@@ -33,7 +33,7 @@ stout::flags! {
         /// volume per `--container_disk_watch_interval`. Tasks that exceed their quota only
         /// briefly are then killed more often. Writes into image volumes and into the images
         /// of nested containers then count too. Requires `--enforce_container_disk_quota`.
-        fast_disk_quota_enforcement: bool = false, Implemented, since Own(5);
+        fast_disk_quota_enforcement: bool = false, Implemented, since Own;
         /// Range of XFS project IDs for the isolator `disk/xfs`. Each sandbox and each
         /// persistent volume uses one until it is deleted.
         xfs_project_range: String = "[5000-10000]", Implemented, shown_when_given true;

@@ -33,7 +33,7 @@ stout::flags! {
         /// `https://harbor.example/hub`. Images without a host in their name come only from
         /// there, under one name: `busybox` is `hub/library/busybox`. If the mirror's API is
         /// below a path, end the URL with `/v2`. Overrides `--docker_registry`.
-        docker_registry_mirror: Option<String>, Implemented, since Own(7);
+        docker_registry_mirror: Option<String>, Implemented, since Own;
         /// Directory in which the Mesos containerizer stores Docker images. Without this
         /// flag, a new store is `store/docker` in `--work_dir`, and the agent uses the
         /// following default only if that already has images.

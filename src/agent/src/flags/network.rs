@@ -20,7 +20,7 @@ stout::flags! {
         /// Attach a Docker task to the CNI network that its `network_infos` name, as `eth1`,
         /// and report that address. If false, the name is ignored, as in Apache Mesos. If
         /// unset, it is ignored with a warning.
-        docker_cni: Option<bool>, Implemented, since Own(5);
+        docker_cni: Option<bool>, Implemented, since Own;
         /// Default DNS settings of containers, as JSON or a JSON file (protobuf message
         /// `ContainerDNSInfo`). Example:
         ///   {"mesos": [{"network_mode": "CNI", "network_name": "net1",

@@ -38,22 +38,22 @@ stout::flags! {
         /// Comma-separated list of guards to disable. A guard blocks something unsafe
         /// that Apache Mesos 1.11.0 allows, and is named in the error message. See
         /// docs/operate/security.md.
-        disabled_guards: Option<String>, Implemented, check known_guards, since Own(2);
+        disabled_guards: Option<String>, Implemented, check known_guards, since Own;
         /// If a master sends from an address other than its advertised one (NAT, a second
         /// address), accept its messages only after it has responded to a challenge sent
         /// to the advertised address. By default they are also accepted before that. Part
         /// of the guard `message_senders`.
-        require_verified_master: bool = false, Implemented, since Own(3);
+        require_verified_master: bool = false, Implemented, since Own;
         /// File that receives one JSON line for each change and each rejected request,
         /// with the call, principal, address, object and outcome. To rotate the file,
         /// move it. See docs/operate/logs.md.
-        audit_log: Option<FilePath>, Implemented, since Own(2);
+        audit_log: Option<FilePath>, Implemented, since Own;
         /// Also record read-only requests in `--audit_log`.
-        audit_reads: bool = false, Implemented, since Own(2);
+        audit_reads: bool = false, Implemented, since Own;
         /// Also serve the endpoint names that Mesos 1.8 removed, for older tools:
         /// `/state.json`, `/monitor/statistics.json` and
         /// `/files/NAME.json`. Each has the access rules of its current name.
-        legacy_json_endpoints: bool = false, Implemented, since Own(3);
+        legacy_json_endpoints: bool = false, Implemented, since Own;
     }
 }
 

@@ -17,7 +17,7 @@ use tokio::sync::broadcast;
 use super::StartError;
 use crate::executor_socket::ExecutorSocket;
 use crate::flags::AgentFlags;
-use crate::hidden_data::Monitor;
+use crate::hidden_data::RemovalCheck;
 use crate::http::{self, Context};
 use crate::local_providers::{LocalProviders, Profiles, Surroundings, profiles};
 use crate::plan::ModulePlan;
@@ -89,7 +89,7 @@ pub(super) struct Services<'a> {
     pub began: Began,
     pub log: LogControl,
     pub dropped_fields: daemon::DroppedFields,
-    pub hidden_data: Arc<Monitor>,
+    pub hidden_data: Arc<RemovalCheck>,
     pub strays: Arc<Strays>,
     pub faults: faults::Monitor,
     pub http_credentials: Passwords,
@@ -144,7 +144,6 @@ impl Services<'_> {
             self.handle,
             &self.containerizer,
             outages,
-            Arc::clone(&self.hidden_data),
             Arc::clone(&self.strays),
             self.http_credentials.clone(),
         );

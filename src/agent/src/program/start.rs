@@ -20,7 +20,7 @@ use super::StartError;
 use super::services::{Began, Pulls, Services};
 use crate::faults::{self, Predecessor};
 use crate::flags::AgentFlags;
-use crate::hidden_data::{Monitor, Places};
+use crate::hidden_data::{Places, RemovalCheck};
 use crate::plan::{CorePlan, Plan, SecurityPlan, kernel};
 use crate::shell::{Handle, PROCESS_ID, Parts, Shell};
 use crate::storage::{Health, Owner};
@@ -109,7 +109,7 @@ async fn run_phases(
     let places = Places::of(&containers);
     let docker = containers.docker.clone();
     let (containerizer, notices, csi) = create_containerizer(containers, &config)?;
-    let hidden_data = Monitor::start(places);
+    let hidden_data = Arc::new(RemovalCheck::new(places)?);
     let files = daemon::files(
         &node,
         http::READONLY,

@@ -65,7 +65,10 @@ impl Shell {
                 let (history, sandboxes) = (self.history.clone(), self.old_sandboxes.clone());
                 self.elsewhere(move || Event::HistoryRecovered(history.read(&slave, frameworks, &sandboxes)));
             }
-            Effect::Launch(launch) => self.containerizer.launch(launch_request(*launch, self.executor_key.as_deref())),
+            Effect::Launch(launch) => {
+                self.hidden_data.note_launch(launch.container.as_str());
+                self.containerizer.launch(launch_request(*launch, self.executor_key.as_deref()));
+            }
             Effect::Destroy { container } => self.containerizer.destroy(container.as_str()),
             Effect::RetireContainer { container } => self.containerizer.retire(container.as_str()),
             Effect::UpdateResources { ticket, container, resources, limits, ended_volumes } => {

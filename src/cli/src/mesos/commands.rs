@@ -3,6 +3,9 @@
 //! Each module below declares a group of commands and does its work. Start with `framework`, which
 //! is short and has a list, a preview and a change. `mesos run` is a framework, and has its own
 //! folder, `super::run`.
+//!
+//! A command accepts abbreviated options (`infer_long_args`) only if Apache's command of that name
+//! does. Those are the ones in Python, which parse with `optparse` or `docopt`.
 
 mod agent;
 mod copy;
@@ -44,7 +47,7 @@ Every other COMMAND runs the program mesos-COMMAND.";
 /// Inspect and operate a Mesos cluster
 #[derive(Parser)]
 #[command(name = "mesos", bin_name = "mesos", version, propagate_version = true)]
-#[command(after_help = EPILOGUE, args_override_self = true, infer_long_args = true)]
+#[command(after_help = EPILOGUE, args_override_self = true)]
 #[command(help_template = groups::help_template())]
 pub struct Arguments {
     #[command(subcommand)]
@@ -127,6 +130,7 @@ pub enum Command {
     Plugin(plugin::Command),
     /// List tasks with their memory usage and CPU time
     #[command(after_help = "Example: mesos ps --master=master1:5050")]
+    #[command(infer_long_args = true)]
     Ps {
         /// No effect: failures are always reported
         #[arg(long = "verbose", short = 'v', value_name = "BOOL", num_args = 0..=1)]
@@ -134,12 +138,15 @@ pub enum Command {
     },
     /// Print a file from a task's sandbox
     #[command(after_help = "Example: mesos cat --framework=ID --task=web-1 --file=stdout")]
+    #[command(infer_long_args = true)]
     Cat(sandbox::File),
     /// Print and follow a file from a task's sandbox
     #[command(after_help = "Example: mesos tail --framework=ID --task=web-1 --file=stdout")]
+    #[command(infer_long_args = true)]
     Tail(sandbox::File),
     /// Copy files to every agent with scp
     #[command(after_help = "Example: mesos scp tool.tgz /opt")]
+    #[command(infer_long_args = true)]
     Scp {
         /// Local files
         #[arg(required = true)]
@@ -178,6 +185,7 @@ pub enum Command {
 pub enum Config {
     /// Print the settings file, with its secrets masked
     #[command(after_help = "Example: mesos config show")]
+    #[command(infer_long_args = true)]
     Show {
         /// Print the file unchanged
         #[arg(long)]
@@ -188,6 +196,7 @@ pub enum Config {
     Clusters,
     /// List the groups of commands
     #[command(after_help = "Example: mesos config plugins")]
+    #[command(infer_long_args = true)]
     Plugins,
 }
 
@@ -289,6 +298,29 @@ mod tests {
                 "{example}"
             );
         }
+    }
+
+    #[test]
+    fn only_the_commands_that_apache_wrote_in_python_accept_abbreviated_options() {
+        let mut accepting = Vec::new();
+        let mut commands = vec![(vec!["mesos".to_owned()], Arguments::command())];
+        while let Some((words, command)) = commands.pop() {
+            let line = words.iter().map(String::as_str).chain(["--hel"]);
+            let error = Arguments::try_parse_from(line).err();
+            if error.is_some_and(|error| error.kind() == clap::error::ErrorKind::DisplayHelp) {
+                accepting.push(words[1..].join(" "));
+            }
+            for inner in command.get_subcommands() {
+                let words = [&words[..], &[inner.get_name().to_owned()]].concat();
+                commands.push((words, inner.clone()));
+            }
+        }
+        accepting.sort();
+        assert_eq!(
+            accepting.join(", "),
+            "agent list, cat, config plugins, config show, ps, scp, tail, task attach, task exec, \
+             task list"
+        );
     }
 
     #[test]

@@ -46,7 +46,7 @@ use networks::Networks;
 
 pub(crate) const NAME: &str = "network/cni";
 /// Below the runtime directory, or the work directory with `--network_cni_root_dir_persist`.
-pub(super) const ROOT: &str = "isolators/network/cni";
+const ROOT: &str = "isolators/network/cni";
 
 /// A network that a container is in, or will be.
 #[derive(Debug, Clone, Default)]
@@ -153,7 +153,7 @@ pub fn usable_directories(settings: &NetworkSettings) -> Result<Option<(String, 
 }
 
 /// Where network namespaces are mounted. `root` is the relative path for one containerizer.
-pub(super) fn root_directory(config: &Config, root: &str) -> PathBuf {
+fn root_directory(config: &Config, root: &str) -> PathBuf {
     let base = if config.networks.persist { &config.work_dir } else { &config.runtime_dir };
     base.join(root)
 }
@@ -370,17 +370,9 @@ impl Isolator for NetworkCni {
             let root = root.display();
             Error::io(format!("Unable to list CNI network information root directory '{root}'"), &error)
         })?;
-        let hidden = mounts::hidden_below(&mounts::table().unwrap_or_default(), root);
         for entry in entries.flatten() {
             let Ok(name) = entry.file_name().into_string() else { continue };
             let id = ContainerId::parse(&name);
-            // An earlier release hid this handle. Without a new one, DEL would free the address and leave its interface up.
-            if hidden.contains(&attachable.attachment(&id).namespace())
-                && let Some(pid) = runtime_dir::running_pid(&self.runtime_dir, &name)
-                && let Err(error) = attachable.attachment(&id).hold_namespace(pid)
-            {
-                tracing::warn!("Failed to restore the hidden network namespace of container {id}: {error}");
-            }
             let found = known.iter().find(|container| *container.id == id);
             let asked = found.and_then(|container| container.info).map_or(&[][..], |info| &info.network_infos);
             let networks = attachment::recover(&entry.path(), asked);

@@ -137,7 +137,7 @@ fn start(program: &Path) -> io::Result<UnixStream> {
     control.read_to_string(&mut response)?;
     match response.as_str() {
         "ready" => Ok(control),
-        "" => Err(io::Error::other("exited at its start; it must be of release 0.7.0 or later")),
+        "" => Err(io::Error::other("exited at its start")),
         _ => Err(io::Error::other(response)),
     }
 }

@@ -19,7 +19,7 @@ impl TlsConfig {
     }
 
     /// Whether the list has a security level and no cipher. The default ciphers then apply.
-    pub fn sets_only_security_level(&self) -> bool {
+    fn sets_only_security_level(&self) -> bool {
         let mut words = self.ciphers.split([':', ',', ' ']);
         self.sets_security_level() && words.all(|word| word.is_empty() || word.starts_with(LEVEL))
     }

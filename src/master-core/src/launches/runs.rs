@@ -1,7 +1,7 @@
 //! The runs of custom and default executors.
 //!
 //! A report can be older than a run. If the master then forgot the executor, it would offer its resources, and its next
-//! launch would ask for a new one. Agents of Apache Mesos and of releases before 0.6 then shut down the first with its tasks.
+//! launch would ask for a new one. Agents of Apache Mesos then shut down the first with its tasks.
 
 use std::collections::BTreeSet;
 

@@ -97,7 +97,6 @@ pub(super) fn check(
     descriptors(report, daemons);
     plugins(report, daemons);
     stuck_containers(report, daemons);
-    hidden_volumes(report, daemons, sees_all);
     let mut silent = BTreeMap::<_, Vec<_>>::new();
     for daemon in daemons.iter().filter(|daemon| daemon.vitals.is_none()) {
         silent.entry(daemon.silence).or_default().push(daemon);
@@ -256,29 +255,6 @@ fn stuck_containers(report: &mut Report, daemons: &[Daemon<'_>]) {
         "Containers are blocked, and keep their GPUs, volumes and addresses.",
         evidence,
         "Repair the program or file system that they wait for; the agent's /containerizer/debug lists them all. They then continue without a restart.",
-    );
-}
-
-/// The paths contain the IDs of frameworks and executors, so they are only for a reader who `sees_all`.
-fn hidden_volumes(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
-    let mut evidence = Vec::new();
-    for daemon in daemons {
-        let Some(vitals) = daemon.vitals else {
-            continue;
-        };
-        if sees_all {
-            evidence.extend(vitals.hidden_data.iter().map(|line| daemon.evidence(line)));
-        } else if !vitals.hidden_data.is_empty() {
-            evidence.push(daemon.evidence("its log names the paths"));
-        }
-    }
-    report.add(
-        "volumes_hidden",
-        Warning,
-        "Mounts are or were hidden, so the data of tasks may be in two places.",
-        evidence,
-        "Do not restart the task, drain its agent or reboot the machine yet. mesos-preflight on \
-         the agent's machine lists every path.",
     );
 }
 

@@ -4,8 +4,8 @@ use super::Survey;
 use super::report::Report;
 use super::report::Severity::Warning;
 
-/// A master that does not report the flag counts for neither side. Apache Mesos and releases up to
-/// 0.9.0 do not, so a rolling switch or upgrade causes no finding.
+/// A master that does not report the flag counts for neither side. Apache Mesos does not, so a
+/// rolling switch causes no finding.
 pub(super) fn check(report: &mut Report, survey: &Survey) {
     let settings: Vec<_> = report
         .masters

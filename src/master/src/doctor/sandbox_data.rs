@@ -22,7 +22,7 @@ pub(super) fn check(report: &mut Report, scene: &Scene<'_>) {
     untracked_sandboxes(report, scene);
 }
 
-/// Whether Apache Mesos and releases before 0.8.0 would not mount a volume.
+/// Whether Apache Mesos would not mount a volume.
 fn is_doubtful(resource: &Resource) -> bool {
     resource.disk().and_then(Unmounted::of).is_some()
 }
@@ -40,7 +40,7 @@ pub(super) fn doubtful_agents(state: &State) -> BTreeSet<Address> {
 #[derive(Clone, Copy)]
 enum Knowledge<'a> {
     Reported(&'a [UnmountedVolume]),
-    /// It is Apache's, or older than 0.8.0.
+    /// It is Apache's.
     MountsOnlyPlainNames,
     /// It may just be down or busy. Advice to relaunch its tasks would then do harm.
     Nothing,
@@ -49,7 +49,7 @@ enum Knowledge<'a> {
 fn knowledge<'a>(scene: &Scene<'a>, agent: &Agent) -> Knowledge<'a> {
     if let Some(vitals) = scene.vitals(agent) {
         let reported = vitals.unmounted_volumes.as_deref();
-        return reported.map_or(Knowledge::MountsOnlyPlainNames, Knowledge::Reported);
+        return reported.map_or(Knowledge::Nothing, Knowledge::Reported);
     }
 
     let survey = scene.survey.zip(agent_address(agent));
@@ -73,8 +73,8 @@ fn unmounted_volumes(report: &mut Report, scene: &Scene<'_>) {
             Knowledge::MountsOnlyPlainNames => {
                 evidence.extend(doubtful.filter_map(|(framework, resource)| {
                     let line = format!(
-                        "{} on {host}: {}: its agent did not report it, and Apache Mesos and \
-                         releases before 0.8.0 mount only a plain name",
+                        "{} on {host}: {}: its agent did not report it, and Apache Mesos mounts \
+                         only a plain name",
                         named(framework),
                         resource.disk().and_then(Unmounted::of)?
                     );

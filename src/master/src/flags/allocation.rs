@@ -31,7 +31,7 @@ stout::flags! {
         /// How offers are ordered and timed: `standard`, as in Apache Mesos, or `adaptive`,
         /// which keeps frameworks that decline or hold offers from starving the others. It
         /// may rescind offers, but never kills a task.
-        offer_policy: OfferPolicy = OfferPolicy::Standard, Implemented, since Own(5);
+        offer_policy: OfferPolicy = OfferPolicy::Standard, Implemented, since Own;
         /// Time after which an unused offer is rescinded. By default, offers do not
         /// expire.
         offer_timeout: Option<Duration>, Implemented;

@@ -18,10 +18,10 @@ stout::flags! {
         /// Action when the master loses leadership: `exit`, so that its supervisor
         /// restarts it, or `recontend`, which stops serving, discards its in-memory state
         /// and rejoins the election in the same process.
-        on_lost_leadership: OnLostLeadership = OnLostLeadership::Exit, Implemented, since Own(1);
+        on_lost_leadership: OnLostLeadership = OnLostLeadership::Exit, Implemented, since Own;
         /// Time that the master's core may spend on one call. After it, `/health` fails,
         /// and the master gives up leadership and exits. At least 1secs.
-        max_stall_time: Duration = Duration::from_mins(5), Implemented, check at_least_one_second, since Own(4);
+        max_stall_time: Duration = Duration::from_mins(5), Implemented, check at_least_one_second, since Own;
         /// Module to use for leader election instead of ZooKeeper. Requires
         /// `--master_detector`.
         master_contender: Option<String>, DefaultOnly;

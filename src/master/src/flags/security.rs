@@ -21,7 +21,7 @@ stout::flags! {
         /// authentication is enabled: `FRAMEWORK_ID=PRINCIPAL,...`, or `file://PATH` with
         /// one entry per line. Names may be quoted, and `#` starts a comment. No other
         /// principal may subscribe with such an ID.
-        framework_principals: Option<String>, Implemented, since Own(3);
+        framework_principals: Option<String>, Implemented, since Own;
         /// Require agents to authenticate with a principal from `--credentials`.
         authenticate_agents: bool = false, Implemented, deprecated "authenticate_slaves";
         /// Timeout for the authentication of an agent or a v0 scheduler driver.
@@ -57,26 +57,26 @@ stout::flags! {
         /// Comma-separated list of guards to disable. A guard blocks something unsafe
         /// that Apache Mesos 1.11.0 allows, and is named in the error message. See
         /// docs/operate/security.md.
-        disabled_guards: Option<String>, Implemented, check known_guards, since Own(2);
+        disabled_guards: Option<String>, Implemented, check known_guards, since Own;
         /// Forward reads of sandboxes and of agents' state through `/master/agent-proxy`,
         /// and show tasks' commands in `/master/task-command`. Apache Mesos has neither.
         /// If only a firewall protects the agents, this exposes their sandboxes. Give all
         /// masters the same value.
-        agent_proxy: bool = false, Implemented, since Own(9);
+        agent_proxy: bool = false, Implemented, since Own;
         /// Which agents receive a caller's credentials from `/master/agent-proxy` when
         /// they request them: `authenticated` (agents that registered with
         /// `--credential`), `all` or `none`.
-        agent_proxy_credentials: super::ProxyCredentials = super::ProxyCredentials::Authenticated, Implemented, since Own(3);
+        agent_proxy_credentials: super::ProxyCredentials = super::ProxyCredentials::Authenticated, Implemented, since Own;
         /// File that receives one JSON line for each change and each rejected request,
         /// with the call, principal, address, object and outcome. To rotate the file,
         /// move it. See docs/operate/logs.md.
-        audit_log: Option<FilePath>, Implemented, since Own(2);
+        audit_log: Option<FilePath>, Implemented, since Own;
         /// Also record read-only requests in `--audit_log`.
-        audit_reads: bool = false, Implemented, since Own(2);
+        audit_reads: bool = false, Implemented, since Own;
         /// Also serve the endpoint names that Mesos 1.8 removed, for older tools:
         /// `/state.json`, `/tasks.json`, `/roles.json` and
         /// `/files/NAME.json`. Each has the access rules of its current name.
-        legacy_json_endpoints: bool = false, Implemented, since Own(3);
+        legacy_json_endpoints: bool = false, Implemented, since Own;
         /// Limits on framework messages per second, by principal, as JSON or a JSON file
         /// (protobuf message `RateLimits`). Example:
         ///   {"limits": [{"principal": "a", "qps": 55.5}], "aggregate_default_qps": 33.3}

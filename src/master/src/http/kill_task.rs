@@ -16,7 +16,7 @@ const PARAMETERS: &str = "POST a form with 'framework_id' and 'task_id'. With 'a
     or if more tasks than 'max_tasks' would end. \
     Returns 202 if the kill is sent or waits for the agent, 200 if the task has already ended, and 400 if it is unknown.";
 
-/// Tells clients that `force` is understood. Earlier releases ignore that field.
+/// Tells clients that `force` is understood. The `mesos` of release 0.10.0 demands it.
 const OPTIONS: HeaderName = HeaderName::from_static("mesos-kill-options");
 
 pub fn routes(router: Router, context: &Arc<Context>) -> Router {

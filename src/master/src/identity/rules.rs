@@ -52,7 +52,7 @@ pub struct Claim {
     pub id: Option<RegistryId>,
     /// False while the master is still checking whether it may join.
     pub admitted: bool,
-    /// Set while an empty replica waits for admission. Releases up to 0.5.0 omit it.
+    /// Set while an empty replica waits for admission.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub empty: Option<Standing>,
 }

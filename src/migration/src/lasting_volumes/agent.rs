@@ -11,9 +11,6 @@ use stout::{Release, Version};
 use crate::migrate::build::Build;
 use crate::workload::Volume;
 
-/// The last release that mounts only what Apache Mesos mounts.
-pub const LAST_THAT_SKIPS: Release = Release::Own(7);
-
 /// The last release that runs a task without a lasting volume by default.
 pub const LAST_THAT_RUNS_WITHOUT: Release = Release::Own(10);
 
@@ -22,7 +19,7 @@ pub(super) const STARTED_EARLIER: &str = "Apache Mesos or a release before 0.11.
 /// The program that runs now. It has probably started the running tasks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
-    /// Also a fork, and a release up to [`LAST_THAT_SKIPS`].
+    /// Also a fork.
     Apache,
     /// Up to [`LAST_THAT_RUNS_WITHOUT`], or one of ours that hides its release.
     Earlier,
@@ -40,7 +37,6 @@ impl Origin {
 
         let version = release.and_then(|release| Version::parse(release).ok());
         match version.map(|version| (version.major, Release::Own(version.minor))) {
-            Some((0, release)) if release <= LAST_THAT_SKIPS => Origin::Apache,
             Some((0, release)) if release <= LAST_THAT_RUNS_WITHOUT => Origin::Earlier,
             Some(_) => Origin::Current,
             None => Origin::Earlier,

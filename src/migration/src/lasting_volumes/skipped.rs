@@ -1,4 +1,4 @@
-//! The persistent volumes that Apache Mesos and releases before 0.8.0 do not give to their tasks.
+//! The persistent volumes that Apache Mesos does not give to its tasks.
 //!
 //! Such a task runs without an error, and writes somewhere else. After a switch its next launch
 //! gets the empty volume or fails, and after a rollback it does not get the full one.

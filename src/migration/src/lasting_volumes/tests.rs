@@ -420,16 +420,8 @@ fn a_release_of_ours_that_hides_its_number_counts_as_an_earlier_one() {
         })
     };
     assert_eq!(
+        [Some("0.10.0"), None, Some("0.11.0"), Some("1.0.0")].map(of),
         [
-            Some("0.7.1"),
-            Some("0.10.0"),
-            None,
-            Some("0.11.0"),
-            Some("1.0.0")
-        ]
-        .map(of),
-        [
-            Origin::Apache,
             Origin::Earlier,
             Origin::Earlier,
             Origin::Current,

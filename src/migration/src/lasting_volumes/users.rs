@@ -41,7 +41,7 @@ fn written_at<'a>(volume: &'a Volume, container: &'a Value) -> Option<&'a str> {
     entrances.find(|entrance| entrance["mode"] != "RO")?["container_path"].as_str()
 }
 
-/// Releases from 0.8.0 to 0.10.0 run the task without such a volume if that is empty.
+/// Release 0.10.0 runs the task without such a volume if that is empty.
 pub fn left_out(launch: &Launch<'_>) -> Vec<Lack> {
     let closed = closed(launch, launch.agent.running).into_iter();
     let wanted = closed.map(|(volume, path)| Wanted::persistent(&volume.id, path));

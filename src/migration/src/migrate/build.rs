@@ -11,6 +11,9 @@ use stout::Release;
 /// Every release of this build has this page, and no other Mesos does. It needs no credentials.
 const OWN_PAGE: &str = "/help/metrics/prometheus";
 
+/// The releases whose `mesos_build_info` has no label `release`.
+const BEFORE_THE_LABEL: &str = "0.3.0 or earlier";
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Build {
     Ours {
@@ -103,17 +106,32 @@ pub async fn identify(server: &Server, flags: Option<&Flags>) -> Build {
     }
 }
 
-/// The release number of a daemon of this build. The first releases do not report one.
+/// The release number of a daemon of this build. `None` if its metrics do not name one.
 pub async fn release(server: Server) -> Result<Option<String>, Failure> {
     let metrics = server.read("/metrics/prometheus").await?;
     Ok(release_label(&String::from_utf8_lossy(&metrics)).map(str::to_owned))
+}
+
+/// The problem with a running daemon of this build that reports `release`, if that is too old.
+pub fn refusal_of(release: &str) -> Option<String> {
+    let minor = release.strip_prefix("0.")?.split('.').next()?;
+    let oldest = Release::OLDEST_OWN;
+    (Release::Own(minor.parse().ok()?) < oldest).then(|| {
+        format!(
+            "Mesos in Rust {release} is running, but this release takes over only from {oldest}.0 \
+             or later: upgrade the cluster to {oldest}.0 first, by the manual of that release"
+        )
+    })
 }
 
 fn release_label(metrics: &str) -> Option<&str> {
     let labels = metrics
         .lines()
         .find_map(|line| line.strip_prefix("mesos_build_info{"))?;
-    labels.split_once("release=\"")?.1.split('"').next()
+    match labels.split_once("release=\"") {
+        Some((_, rest)) => rest.split('"').next(),
+        None => Some(BEFORE_THE_LABEL),
+    }
 }
 
 #[cfg(test)]
@@ -123,10 +141,29 @@ mod tests {
     #[test]
     fn only_the_build_info_names_the_release() {
         let earlier = "other{release=\"x\"} 1\nmesos_build_info{version=\"1.11.0\"} 1\n";
-        assert_eq!(release_label(earlier), None);
+        assert_eq!(release_label(earlier), Some(BEFORE_THE_LABEL));
+        assert_eq!(release_label("other{release=\"0.4.0\"} 1\n"), None);
         assert_eq!(
             release_label("mesos_build_info{release=\"0.4.0\",revision=\"\"} 1\n"),
             Some("0.4.0")
         );
+    }
+
+    #[test]
+    fn only_a_release_before_0_10_is_refused() {
+        for release in ["0.9.0", "0.9.12", "0.4.0rc1", BEFORE_THE_LABEL] {
+            assert!(refusal_of(release).is_some(), "{release}");
+        }
+        for release in [
+            "0.10.0",
+            "0.10.0rc1",
+            "0.11.0",
+            "0.100.0",
+            "1.0.0",
+            "",
+            "main",
+        ] {
+            assert_eq!(refusal_of(release), None, "{release}");
+        }
     }
 }

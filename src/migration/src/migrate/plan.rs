@@ -22,7 +22,7 @@ use proto::mesos::internal::Firewall;
 
 use self::inventory::Inventory;
 use self::report::{Finding, Report};
-use super::build::Build;
+use super::build::{self, Build};
 use super::fleet::{self, Machine};
 use super::survey::Progress;
 use crate::exposure;
@@ -35,7 +35,7 @@ pub async fn run(options: &Options, docker_cni_chosen: bool) -> Result<u8, Failu
     let cluster = fleet::connect(options).await?;
     let frameworks = cluster.master.frameworks().await?;
     let mut machines = fleet::examine(&cluster).await?;
-    fleet::add_releases(machines.iter_mut().filter(|one| one.agent().is_some())).await;
+    fleet::add_releases(&mut machines).await;
     let inventory = Inventory::read(&cluster.master, &machines).await;
     let mut report = Report::new(&machines);
     let mut checker = flags::Checker::new();
@@ -66,6 +66,7 @@ fn of_machine(
     docker_cni_chosen: bool,
 ) -> Vec<Finding> {
     let mut findings = changes_since(machine);
+    findings.extend(own_release(machine));
     if machine.daemon() == Daemon::Master {
         findings.extend(added_routes(machine));
     }
@@ -97,6 +98,21 @@ fn of_machine(
         );
     }
     findings
+}
+
+/// Only the plan has a password, so only it sees the release of a daemon that requires one.
+fn own_release(machine: &Machine) -> Option<Finding> {
+    let Build::Ours { release, .. } = &machine.build else {
+        return None;
+    };
+    match release {
+        Some(release) => build::refusal_of(release).map(Finding::problem),
+        // The missing access to its flags is reported, and has the same remedy.
+        None if machine.flags.is_err() => None,
+        None => Some(Finding::not_checked(
+            "/metrics/prometheus does not show the daemon's release, which must be 0.10.0 or later",
+        )),
+    }
 }
 
 fn added_routes(master: &Machine) -> impl Iterator<Item = Finding> {

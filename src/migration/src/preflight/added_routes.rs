@@ -12,9 +12,8 @@ use super::{Report, peers};
 use crate::exposure;
 use crate::migrate::build::{self, Build};
 
-const FIRST_WITH_FLAG: Release = Release::Own(9);
 const FIRST_CLOSED_BY_DEFAULT: Release = Release::Own(11);
-/// Where this file exists, the packages of the releases between those two close the proxy.
+/// Where this file exists, the packages of release 0.10 close the proxy.
 const MARKER: &str = "/usr/share/mesos-closed-agent-proxy";
 
 pub fn check(flags: &Loaded<MasterFlags>, rollback_to: Option<Release>, report: &Report) {
@@ -30,13 +29,7 @@ pub fn check(flags: &Loaded<MasterFlags>, rollback_to: Option<Release>, report: 
         return;
     }
 
-    if target < FIRST_WITH_FLAG {
-        report.warn(format!(
-            "rollback: {} has no --agent_proxy, so it serves sandboxes through /agent-proxy and \
-             commands through /task-command again: to close them, add both to --firewall_rules",
-            target.name()
-        ));
-    } else if target < FIRST_CLOSED_BY_DEFAULT && depends_on_the_default(flags) {
+    if target < FIRST_CLOSED_BY_DEFAULT && depends_on_the_default(flags) {
         report.warn(format!(
             "rollback: {} serves sandboxes through /agent-proxy and commands through \
              /task-command by default: to keep them closed, set MESOS_AGENT_PROXY=false",

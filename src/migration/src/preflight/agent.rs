@@ -77,6 +77,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     let running = upgrade::check_predecessor(&place, upgrade::OF_AGENT, report).await;
     if let Some((answered, _)) = &running {
         let daemon = Daemon::Agent;
+        upgrade::check_own_release(daemon, answered, report).await;
         let docker_cni = flags.network.docker_cni;
         forks::check_predecessor(answered, daemon, flags::given(&argv), docker_cni, report).await;
     }
@@ -90,7 +91,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
 
     match rollback_to {
         None => check_effects(&flags, containers, &build, report),
-        Some(target) => disks::check_rollback(&argv, &flags, containers, target, report),
+        Some(target) => disks::check_rollback(&argv, &flags, target, report),
     }
 
     if let Some(config) = containers.filter(|_| rollback_to.is_none()) {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use agent::flags::AgentFlags;
-use containerizer::{Config, DiskEnforcement, provisioner};
+use containerizer::provisioner;
 use stout::Release;
 
 use super::Report;
@@ -11,9 +11,6 @@ use super::mounts::quote;
 
 /// Where cleaners of temporary files usually work.
 const TEMPORARY: [&str; 2] = ["/tmp", "/var/tmp"];
-
-/// The first release that treats images as Apache Mesos does, in `disk/du` and in its package.
-const FIRST_LIKE_APACHE: Release = Release::Own(9);
 
 /// The first release whose default image store is in the work directory.
 const FIRST_WITH_OWN_STORE: Release = Release::Own(11);
@@ -96,36 +93,16 @@ pub fn check_image_store(flags: &AgentFlags, report: &Report) {
     }
 }
 
-/// Warns of what earlier releases do with the images of the Mesos containerizer.
-pub fn check_rollback(
-    argv: &[String],
-    flags: &AgentFlags,
-    containers: Option<&Config>,
-    target: Release,
-    report: &Report,
-) {
+/// Warns if `target` would not find the images of the Mesos containerizer.
+pub fn check_rollback(argv: &[String], flags: &AgentFlags, target: Release, report: &Report) {
     if flags.images.image_providers.is_none() {
         return;
     }
     let release = target.name();
-    let is_unlike_apache = target.is_own() && target < FIRST_LIKE_APACHE;
-
-    // With fast enforcement, this release already counts those writes.
-    let spares_images = |config: &Config| {
-        config.isolation.has("disk/du") && config.enforce_disk_quota == DiskEnforcement::InTurn
-    };
-    if is_unlike_apache && containers.is_some_and(spares_images) {
-        report.warn(format!(
-            "rollback: in {release}, disk/du also enforces quotas on writes into image volumes \
-             and nested containers' images, so it can kill running tasks: check that no \
-             container's disk_used_bytes exceeds its disk_limit_bytes in /monitor/statistics"
-        ));
-    }
-
     let store = Path::new(&flags.images.docker_store_dir);
     let is_given = super::flags::given(argv).contains_key("docker_store_dir");
     let is_in_work_dir = store == provisioner::store_in(flags.directories.work_dir.as_ref());
-    let is_unknown = is_unlike_apache || (is_in_work_dir && target < FIRST_WITH_OWN_STORE);
+    let is_unknown = is_in_work_dir && target < FIRST_WITH_OWN_STORE;
     if is_unknown && !is_given && has_images(store) {
         report.warn(format!(
             "rollback: {release} uses another image store, so the agent would pull all images \

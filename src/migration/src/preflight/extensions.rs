@@ -6,13 +6,8 @@ use stout::flags::{Extension, FlagSet, Loaded};
 
 use super::{Report, flags};
 
-/// The first release that reads `--disabled_guards`. Earlier ones ignore its variable.
-const FIRST_WITH_GUARDS: Release = Release::Own(2);
-/// The guards that were added later, with their first release.
-const LATER_GUARDS: [(Guard, Release); 2] = [
-    (Guard::FileCapabilities, Release::Own(10)),
-    (Guard::LastingVolumes, Release::Own(11)),
-];
+/// The guards that a supported release of ours lacks, with their first release.
+const LATER_GUARDS: [(Guard, Release); 1] = [(Guard::LastingVolumes, Release::Own(11))];
 
 /// Names each such flag and value: as a warning, or as a problem if a rollback to `target` is planned.
 pub fn check<F: FlagSet>(
@@ -55,7 +50,8 @@ pub fn check<F: FlagSet>(
 
 /// Names the guards in `--disabled_guards` that `target` lacks, because it exits on an unknown name.
 pub fn check_guards(names: Option<&str>, target: Option<Release>, report: &mut Report) {
-    let Some(target) = target.filter(|target| *target >= FIRST_WITH_GUARDS) else {
+    // Apache Mesos ignores the variable.
+    let Some(target) = target.filter(|target| target.is_own()) else {
         return;
     };
 

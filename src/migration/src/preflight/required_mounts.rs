@@ -19,9 +19,6 @@ use super::systemd::Unit;
 /// The path in the packages' units.
 const PACKAGED: &str = "/var/lib/mesos";
 
-/// The first release whose units have that setting.
-const FIRST_THAT_REQUIRES: Release = Release::Own(8);
-
 const MANUAL: &str = "docs/reference/requirements.md#disks";
 
 /// Checks one daemon's unit. `work_dir` is its flag, if it has one.
@@ -31,8 +28,8 @@ pub fn check(
     rollback_to: Option<Release>,
     report: &mut Report,
 ) {
-    // An entry that the target's unit leaves alone must not hold up a rollback.
-    if rollback_to.is_some_and(|target| target < FIRST_THAT_REQUIRES) {
+    // An entry that Apache's unit leaves alone must not hold up a rollback.
+    if rollback_to.is_some_and(|target| !target.is_own()) {
         return;
     }
     let Ok(table) = mounts::table() else {

@@ -1,15 +1,13 @@
-//! The unit `mesos-services`, which a rollback removes together with `mesos run --file`.
+//! The unit `mesos-services`, which a rollback to Apache Mesos removes with `mesos run --file`.
 
 use stout::Release;
 
 use super::Report;
 use super::systemd::Unit;
 
-const FIRST_WITH_UNIT: Release = Release::Own(10);
-
 /// Only warns: the replicas keep running, and the daemons' rollback may be urgent.
 pub fn check_rollback(target: Release, report: &Report) {
-    if target >= FIRST_WITH_UNIT || !Unit::named("mesos-services").is_some_and(is_in_use) {
+    if target.is_own() || !Unit::named("mesos-services").is_some_and(is_in_use) {
         return;
     }
 

@@ -3,7 +3,7 @@
 //! Handshakes decide, not rules about certificates. This build is the client of the running peers.
 //! They cannot be made to connect to it, so as a server it gets a client in this process.
 //! [`diagnosis`] finds the remedy for a failure, [`executors`] has an agent's further peers, and
-//! [`rollback`] the settings that earlier releases refuse.
+//! [`rollback`] the settings that Apache Mesos refuses.
 
 mod diagnosis;
 mod executors;
@@ -164,12 +164,7 @@ impl Check {
     fn tell(&self, peer: &str, failure: &Failure, report: &mut Report) {
         let text = failure.describe(peer);
 
-        // Earlier releases of this build check no name then, so a rollback is one way out.
-        let is_fixed_by_rollback = failure.kind == RefusalKind::NoReverseDns
-            && !self.config.require_client_cert
-            && !self.config.verify_ipadd
-            && self.rollback_to.is_some_and(rollback::has_old_tls_rules);
-        if failure.falls_back || is_fixed_by_rollback {
+        if failure.falls_back {
             report.warn(text);
         } else {
             report.problem(text);

@@ -1,13 +1,15 @@
-//! What is different when the cluster still runs a release before 1.11.
+//! What is different when the cluster still runs a release before 1.11, or an old one of ours.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
+use daemon::forks::Daemon;
 use libprocess::tls::TlsConfig;
 use libprocess::{Address, Config, Node};
 use stout::Release;
 
 use super::{Report, flags, peers, tls};
+use crate::migrate::build::{self, Build};
 
 /// Changes that users notice, with the release that made them.
 pub type Changes = &'static [(Release, &'static str)];
@@ -118,6 +120,27 @@ pub(super) async fn check_predecessor(
         warn_of_changes(Release::OLDEST, changes, report);
     }
     None
+}
+
+/// Refuses the daemon at `address` if it is ours, and reports a release that is too old.
+pub(super) async fn check_own_release(daemon: Daemon, address: &str, report: &mut Report) {
+    let server = peers::server(daemon, address);
+    if !matches!(build::identify(&server, None).await, Build::Ours { .. }) {
+        return;
+    }
+
+    match peers::ask(build::release(server)).await.flatten() {
+        Some(release) => {
+            if let Some(text) = build::refusal_of(&release) {
+                report.problem(text);
+            }
+        }
+        None => report.not_checked(format!(
+            "whether {address} runs release {}.0 or later, because it does not show that in \
+             /metrics/prometheus without a password: run `mesos migrate plan`",
+            Release::OLDEST_OWN
+        )),
+    }
 }
 
 /// The warnings for a daemon that runs this release.

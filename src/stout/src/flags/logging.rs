@@ -28,10 +28,10 @@ crate::flags! {
         external_log_file: Option<String>, Implemented;
         /// Format of log lines: `glog`, as in Apache Mesos, or `json`, with one object
         /// per line.
-        log_format: LogFormat = LogFormat::Glog, Implemented, since Own(1);
+        log_format: LogFormat = LogFormat::Glog, Implemented, since Own;
         /// Delete this program's files in `--log_dir` that have not been written for this
         /// many days. 0 keeps them.
-        cleanup_log_files: u16 = 0u16, Implemented, since Own(2);
+        cleanup_log_files: u16 = 0u16, Implemented, since Own;
     }
 }
 

@@ -105,7 +105,8 @@ pub fn help(lines: &[&str]) -> String {
 /// this order and each optional: `alias "name"`, `deprecated "name"` (an alias whose use warns),
 /// `check function` (takes the field's reference, gives upstream's text on error), `shown_when_given true`,
 /// `extension function` (takes the value, returns an `Option` or a list of [`Extension`]s or texts; for a value that is parsed
-/// later, and may read files), `since Apache(7)` or `since Own(2)` (the [`Release`] that added the flag).
+/// later, and may read files), `since Apache(7)` or `since Own(11)` (the [`Release`] that added the flag). A bare `since Own`
+/// marks a flag that Apache Mesos lacks, and that every supported release of ours has.
 ///
 /// ```
 /// use stout::Duration;
@@ -143,7 +144,7 @@ macro_rules! flags {
                     $(, check $check:path)?
                     $(, shown_when_given $shown:literal)?
                     $(, extension $extension:path)?
-                    $(, since $product:ident($minor:literal))?
+                    $(, since $product:ident $(($minor:literal))?)?
                 ;
             )+
         }
@@ -176,8 +177,8 @@ macro_rules! flags {
                             required: !<$type as $crate::flags::FlagField>::OPTIONAL
                                 && $crate::flags!(@required $($default)?),
                             support: $crate::flags::Support::$support $(($absent))?,
-                            shown_when_given: $crate::flags!(@shown $($shown)?) | $crate::flags!(@since $($product $minor)?).is_own(),
-                            since: $crate::flags!(@since $($product $minor)?),
+                            shown_when_given: $crate::flags!(@shown $($shown)?) | $crate::flags!(@since $($product $($minor)?)?).is_own(),
+                            since: $crate::flags!(@since $($product $($minor)?)?),
                         },
                         |set: &mut Self, text: &str, context: &mut $crate::flags::Context<'_>| {
                             $crate::flags::FlagField::load(&mut set.$name, text, context)
@@ -200,6 +201,7 @@ macro_rules! flags {
     (@shown $shown:literal) => { $shown };
     (@shown) => { false };
     (@since $product:ident $minor:literal) => { $crate::Release::$product($minor) };
+    (@since Own) => { $crate::Release::OLDEST_OWN };
     (@since) => { $crate::Release::OLDEST };
     (@extensions $find:path, $field:expr) => {
         $crate::flags::FlagField::value($field)

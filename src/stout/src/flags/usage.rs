@@ -53,7 +53,9 @@ fn help(spec: &Spec, default: Option<&String>) -> String {
         Support::DefaultOnly => text.push_str("\nNot supported by this build: only the default can be used."),
         Support::WithoutEffect(absent) => text.push_str(&format!("\nAccepted, but without effect: {absent}.")),
     }
-    if spec.since > crate::Release::OLDEST {
+    if spec.since == crate::Release::OLDEST_OWN {
+        text.push_str("\nNot in Apache Mesos.");
+    } else if spec.since > crate::Release::OLDEST {
         text.push_str(&format!("\nSince {}.", spec.since.name()));
     }
     text

@@ -4,7 +4,7 @@
 //! from messages that are sent once. If that knowledge may be wrong, the agent repeats its re-registration while it stays
 //! registered. It waits for the next ping to do so: that shows that the master is alive, and limits the rate.
 //!
-//! Reports are numbered, and a master of release 0.8 or later names the one that it has applied. With other masters, the
+//! Reports are numbered, and a master of Mesos in Rust names the one that it has applied. With other masters, the
 //! agent must guess which report an answer belongs to.
 
 use std::hash::{DefaultHasher, Hasher as _};

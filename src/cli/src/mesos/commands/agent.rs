@@ -16,6 +16,7 @@ use crate::mesos::settings::options::Options;
 pub enum Command {
     /// List the agents
     #[command(after_help = "Example: mesos agent list --all -o wide")]
+    #[command(infer_long_args = true)]
     List {
         /// Include unreachable and gone agents
         #[arg(short, long)]

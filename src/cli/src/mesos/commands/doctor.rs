@@ -58,7 +58,6 @@ struct Finding {
     #[serde(default)]
     objects: Vec<serde_json::Value>,
     remedy: String,
-    #[serde(default)]
     runbook: String,
 }
 
@@ -90,25 +89,15 @@ impl Report {
             .map(|since| format!("?since={}", since.as_secs_f64()))
             .unwrap_or_default();
         master.access.timeout.get_or_insert(TIMEOUT);
-        let mut report: Self =
-            master
-                .get(&format!("/master/doctor{query}"))
-                .await
-                .map_err(|failure| {
-                    match failure.kind {
-                Kind::NotFound => failure.and(
-                    "Apache Mesos and earlier builds do not support 'mesos doctor': upgrade this master",
-                ),
+        let mut report: Self = master
+            .get(&format!("/master/doctor{query}"))
+            .await
+            .map_err(|failure| match failure.kind {
+                Kind::NotFound => {
+                    failure.and("Apache Mesos does not support 'mesos doctor': upgrade this master")
+                }
                 _ => failure,
-            }
-                })?;
-
-        // Masters of release 0.6 and earlier name no runbooks.
-        for finding in &mut report.findings {
-            if finding.runbook.is_empty() {
-                finding.runbook = runbooks::path(&finding.id);
-            }
-        }
+            })?;
 
         let has = |id| report.findings.iter().any(|finding| finding.id == id);
         (report.quorum_lost, report.has_no_members) =
@@ -256,7 +245,7 @@ impl Doctor {
             Some(history) => history.ignore(&self.ignore),
             None if self.since.is_some() => report
                 .not_checked
-                .push("History: it needs a working leader of release 0.5 or later.".to_owned()),
+                .push("History: it needs a working leader.".to_owned()),
             None => {}
         }
         match report.print(options.output, self.since) {

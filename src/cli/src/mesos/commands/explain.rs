@@ -140,7 +140,7 @@ impl Query {
             // A master that has the route refuses a request without parameters with another status.
             Err(failure) if failure.kind == Kind::NotFound => match master.read(ROUTE).await {
                 Err(absent) if absent.kind == Kind::NotFound => Err(Failure::new(format!(
-                    "{master} cannot explain offers: Apache Mesos and earlier builds do not report their allocator's reasons. Upgrade the leading master"
+                    "{master} cannot explain offers: Apache Mesos does not report its allocator's reasons. Upgrade the leading master"
                 ))),
                 _ => Err(failure),
             },

@@ -26,6 +26,7 @@ use crate::mesos::settings::options::Options;
 pub enum Command {
     /// List the running tasks
     #[command(after_help = "Example: mesos task list --state failed --agent node7")]
+    #[command(infer_long_args = true)]
     List(Filter),
     /// Show where a task ran, how long its launch took, its states, and why it ended
     #[command(after_help = "Example: mesos task show web-1")]
@@ -68,6 +69,7 @@ pub enum Command {
     },
     /// Run a command in a task's container, and exit with its status
     #[command(after_help = "Example: mesos task exec -it web-1 sh")]
+    #[command(infer_long_args = true)]
     Exec {
         /// Forward standard input
         #[arg(short, long)]
@@ -85,6 +87,7 @@ pub enum Command {
     },
     /// Attach to a task's terminal; Ctrl-p Ctrl-q detaches
     #[command(after_help = "Example: mesos task attach web-1")]
+    #[command(infer_long_args = true)]
     Attach {
         #[command(flatten)]
         which: Which,

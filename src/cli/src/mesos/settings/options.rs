@@ -39,7 +39,6 @@ pub struct Options {
     #[arg(
         short,
         long,
-        alias = "o",
         global = true,
         value_name = "FORMAT",
         default_value = "table"

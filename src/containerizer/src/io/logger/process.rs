@@ -23,7 +23,7 @@ use crate::host::spawn::Command;
 pub(super) const HELPER: &str = "mesos-logrotate-logger";
 
 /// The helper that was installed when the agent started. A rollback replaces it under the running
-/// agent. Apache's has no relay mode, and that of 0.6.0 does not start a session.
+/// agent. Apache's has no relay mode.
 #[derive(Debug, Clone, Default)]
 pub struct LoggerHelper(Option<Arc<File>>);
 

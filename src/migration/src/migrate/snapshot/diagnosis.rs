@@ -4,7 +4,7 @@ use client::{Failure, Kind, Server};
 use serde::Deserialize;
 
 /// These stop tasks or launches, or endanger their data.
-const THREATS: [&str; 10] = [
+const THREATS: [&str; 9] = [
     "agents_flapping",
     "agents_unresponsive",
     "agents_unused",
@@ -13,7 +13,6 @@ const THREATS: [&str; 10] = [
     "frameworks_removed",
     "plugins_down",
     "quorum_wrong",
-    "volumes_hidden",
     "work_dir_replaced",
 ];
 /// As warnings they leave days to act, and look new after each upgrade because Apache Mesos cannot report them.

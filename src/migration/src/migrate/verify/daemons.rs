@@ -247,8 +247,8 @@ mod tests {
             masters: false,
         };
         for (id, severity, kind, object, expected) in [
-            ("volumes_hidden", "warning", "agent", "S1", Some(Waiting)),
-            ("volumes_hidden", "warning", "agent", "S2", None),
+            ("containers_stuck", "warning", "agent", "S1", Some(Waiting)),
+            ("containers_stuck", "warning", "agent", "S2", None),
             ("plugins_down", "warning", "agent", "S1", None),
             ("plugins_down", "warning", "master", "m:5050", None),
             ("version_skew", "warning", "agent", "S1", None),

@@ -212,8 +212,8 @@ fn warn_of_slow_relays(flags: &AgentFlags, report: &Report) {
     if flags.executors.executor_reregistration_timeout < MAX_EXECUTOR_REREGISTRATION_TIMEOUT {
         report.warn(
             "running executors of release 0.6.0 or earlier start a TLS relay to reconnect, so a \
-             short timeout, such as that release's default at a rollback, may end their tasks that \
-             are at a CPU limit: set --executor_reregistration_timeout=15secs",
+             short timeout may end their tasks that are at a CPU limit: set \
+             --executor_reregistration_timeout=15secs",
         );
     }
 }

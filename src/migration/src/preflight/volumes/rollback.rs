@@ -6,10 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use stout::Release;
 
 use super::{Owner, Report, Site, anonymous, tell_of_hidden, warn_of_owners};
-use crate::lasting_volumes::{Cause, Group, LAST_THAT_RUNS_WITHOUT, LAST_THAT_SKIPS, Skipped};
-
-/// This release leaves a volume out if the image has files at its path.
-const PROBES_IMAGES: Release = Release::Own(8);
+use crate::lasting_volumes::{Cause, LAST_THAT_RUNS_WITHOUT, Skipped};
 
 /// The bits of a directory's mode by which an agent knows that it has closed a volume.
 const CLOSED_MASK: u32 = 0o4057;
@@ -23,10 +20,8 @@ pub fn check(site: &Site<'_>, target: Release, report: &Report) {
     if !site.idle_volumes().is_empty() {
         tell_of_hidden(site, report);
     }
-    if target <= LAST_THAT_SKIPS {
+    if !target.is_own() {
         warn_of_skipped(site, target, report);
-    } else if target == PROBES_IMAGES {
-        warn_of_absolute_paths(site, report);
     }
     warn_of_docker(site, target, report);
     warn_of_closed(site, target, report);
@@ -50,24 +45,6 @@ fn warn_of_skipped(site: &Site<'_>, target: Release, report: &Report) {
             "rollback: {} does not mount the persistent volume '{}' at '{}', so new tasks \
              would run without its data: {remedy}",
             target.name(),
-            id.escape_debug(),
-            path.escape_debug()
-        ));
-    }
-}
-
-fn warn_of_absolute_paths(site: &Site<'_>, report: &Report) {
-    let used = site.groups.iter().flat_map(Group::volumes);
-    let volumes = used.chain(site.created.iter().map(|(volume, _)| volume));
-    let absolute = volumes.filter(|volume| volume.path.starts_with('/'));
-    let absolute: BTreeSet<_> = absolute.map(|one| (&one.id, &one.path)).collect();
-
-    for (id, path) in absolute {
-        report.warn(format!(
-            "rollback: {} does not mount the persistent volume '{}' at the absolute path '{}' if \
-             the image has files there, so new tasks would run without its data: check the image, \
-             or first change its container_path to a relative path",
-            PROBES_IMAGES.name(),
             id.escape_debug(),
             path.escape_debug()
         ));

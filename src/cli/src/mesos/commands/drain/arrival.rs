@@ -40,7 +40,6 @@ pub const NEW_ID: &str = "Frameworks find persistent volumes by the agent's ID: 
 #[derive(Deserialize)]
 struct Report {
     complete: bool,
-    /// Absent on masters of release 0.9.0 and earlier.
     agent_checked: Option<bool>,
     findings: Vec<Finding>,
 }
@@ -202,12 +201,9 @@ async fn ask_doctor(cluster: &Cluster, agent: Agent, server: &Server) -> Result<
 
     Ok(match report.agent_checked {
         _ if !report.complete => blocked(&agent, "no working leader has examined it"),
-        Some(false) if !reports_to_doctor(server).await => {
-            unchecked(agent, "its build does not report them")
-        }
-        Some(false) => blocked(&agent, "doctor has not checked its disks yet"),
         Some(true) => Progress::Back(Box::new(agent)),
-        None => unchecked(agent, "this master's release cannot confirm them"),
+        _ if !reports_to_doctor(server).await => unchecked(agent, "its build does not report them"),
+        _ => blocked(&agent, "doctor has not checked its disks yet"),
     })
 }
 

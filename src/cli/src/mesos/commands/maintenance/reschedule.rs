@@ -79,7 +79,7 @@ async fn check_whole(cluster: &Cluster, shown: &Schedule, preview: Preview) -> R
         return Err(Kind::Denied.because(HIDDEN));
     }
 
-    // Apache Mesos and releases before 0.7 do not send that header.
+    // Apache Mesos does not send that header.
     let in_status = read_status(cluster)
         .await
         .map(|status| status.draining_machines.len() + status.down_machines.len());

@@ -18,7 +18,6 @@ use crate::mesos::{Failure, Kind};
 
 const NO_ROUTE: &str = "cannot kill single tasks (Apache Mesos has no such endpoint). \
     Ask the task's framework to kill it, or use 'mesos framework teardown' or 'mesos agent drain'";
-const NO_FORCE: &str = "is an earlier release, which does not support --force";
 const SLOW_FORCE: &str = "An agent of Apache Mesos first waits for the executor's shutdown grace period. 'mesos doctor' shows whether the container is stuck";
 /// The wait between two checks of a killed task doubles from the first to the second.
 const INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
@@ -87,7 +86,7 @@ impl Report {
 
 impl Kill {
     pub async fn run(&self, mut cluster: Cluster) -> Result<(), Failure> {
-        check_route(&cluster, self.force).await?;
+        check_route(&cluster).await?;
         let snapshot = cluster.snapshot().await?;
         let chosen = self
             .choose(&snapshot)
@@ -216,17 +215,11 @@ impl Kill {
 }
 
 /// Fails before a plan or a question if the master could not kill the task anyway.
-async fn check_route(cluster: &Cluster, force: bool) -> Result<(), Failure> {
+async fn check_route(cluster: &Cluster) -> Result<(), Failure> {
     let master = &cluster.master;
     let response = master.probe(KillTask::ROUTE, master.headers()?).await?;
     if response.status == StatusCode::NOT_FOUND {
         return Err(Failure::new(format!("{master} {NO_ROUTE}")));
-    }
-    let knows_force = response
-        .header("Mesos-Kill-Options")
-        .is_some_and(|options| options.contains("force"));
-    if force && response.status == StatusCode::METHOD_NOT_ALLOWED && !knows_force {
-        return Err(Failure::new(format!("{master} {NO_FORCE}")));
     }
     Ok(())
 }

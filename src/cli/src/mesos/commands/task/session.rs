@@ -30,7 +30,7 @@ const HEARTBEAT: Duration = Duration::from_secs(30);
 const LARGEST_RECORD: usize = 64 << 20;
 /// What an agent says of a container whose streams are files.
 const NOT_ATTACHABLE: &str = "I/O switchboard server was disabled for this container";
-/// What an agent of Apache Mesos, or of an earlier release, says to a session in a Docker container.
+/// What an agent of Apache Mesos says to a session in a Docker container.
 const NOT_NESTED: &str = "Nested containers are not supported";
 const NO_DOCKER_EXEC: &str = "This agent cannot run commands in Docker containers. \
     That needs an agent of this release, started with --agent_subsystems=container_exec";

@@ -1,7 +1,4 @@
 //! The options of `mesos run`.
-//!
-//! Any unique prefix of an option works. If a new option shares a prefix with a released one, give
-//! that prefix to the released option as an alias.
 
 mod mounts;
 mod ports;
@@ -82,13 +79,13 @@ pub struct Arguments {
     #[arg(long, requires = "image")]
     pub args: bool,
     /// Ask the registry for a newer image at every launch
-    #[arg(long, alias = "pu", requires = "image")]
+    #[arg(long, requires = "image")]
     pub pull: bool,
     /// Download a file or archive into the sandbox. Can be repeated
     #[arg(long, value_name = "URL", value_parser = uris::parse)]
     pub uri: Vec<String>,
     /// Name of the task or service [default: the program's]
-    #[arg(long, alias = "n", value_parser = name)]
+    #[arg(long, value_parser = name)]
     pub name: Option<String>,
     /// Keep this many copies running, up to 1000
     #[arg(long, value_name = "COUNT", requires = "name", value_parser = value_parser!(u16).range(1..=1000))]
@@ -97,7 +94,7 @@ pub struct Arguments {
     #[arg(long, requires = "replicas")]
     pub update: bool,
     /// Take the service over from a process that still seems connected
-    #[arg(long, alias = "f", requires = "replicas")]
+    #[arg(long, requires = "replicas")]
     pub force: bool,
     /// CPUs for each task
     #[arg(long, default_value = "0.1", value_parser = cpus)]
@@ -115,7 +112,7 @@ pub struct Arguments {
     #[arg(long, value_name = "DURATION", value_parser = grace_period)]
     pub grace_period: Option<Duration>,
     /// Set a variable; NAME alone copies yours. Can be repeated
-    #[arg(short, long, aliases = ["e", "en"], value_name = "NAME=VALUE", value_parser = variable)]
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = variable)]
     pub env: Vec<(String, String)>,
     /// Set a variable to a secret of the agent's resolver. Can be repeated
     #[arg(long, value_name = "NAME=SECRET[#KEY]", value_parser = SecretVariable::parse)]
@@ -145,7 +142,7 @@ pub struct Arguments {
     #[arg(long, default_value = "*", value_parser = role)]
     pub role: String,
     /// User on the agent [default: your user name; in Docker, the image's]
-    #[arg(long, alias = "u", value_parser = nonempty)]
+    #[arg(long, value_parser = nonempty)]
     pub user: Option<String>,
     /// Also print the task's states and the executor's log
     #[arg(long, conflicts_with = "replicas")]
@@ -208,10 +205,7 @@ impl Arguments {
     pub fn repeats_port(words: &[OsString]) -> bool {
         let options = words.iter().take_while(|word| *word != "--");
         let names = options.filter_map(|word| word.to_str()?.split('=').next());
-        names
-            .filter(|name| ["--po", "--por", "--port"].contains(name))
-            .count()
-            > 1
+        names.filter(|name| *name == "--port").count() > 1
     }
 
     pub fn has_health_check(&self) -> bool {

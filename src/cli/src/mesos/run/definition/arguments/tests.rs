@@ -1,4 +1,4 @@
-//! The values that the options accept, and the command lines of earlier releases.
+//! The values that the options accept.
 
 use clap::Parser as _;
 
@@ -36,58 +36,6 @@ fn parse(line: &str) -> Result<Arguments, String> {
     match parsed.map_err(|error| error.to_string())?.command {
         commands::Command::Run(arguments) => arguments.validate().map(|()| *arguments),
         _ => unreachable!(),
-    }
-}
-
-/// The long options of release 0.9.0, with their aliases.
-const RELEASED: &str = "image args pull uri name replicas update force cpus mem gpus on \
-    grace-period env port role user=u verbose health-cmd health-http health-tcp health-interval \
-    health-timeout health-start-period health-retries master cluster principal secret-file \
-    ca=cacert cert key insecure timeout output=o help version";
-
-#[test]
-fn every_abbreviation_of_the_last_release_keeps_its_option() {
-    let released: Vec<Vec<_>> = RELEASED
-        .split_whitespace()
-        .map(|names| names.split('=').collect())
-        .collect();
-
-    let mut program = <commands::Arguments as clap::CommandFactory>::command();
-    program.build();
-    let run = program.find_subcommand("run").unwrap();
-    let current: Vec<Vec<_>> = run
-        .get_arguments()
-        .filter_map(|one| {
-            Some([
-                vec![one.get_long()?],
-                one.get_all_aliases().unwrap_or_default(),
-            ])
-        })
-        .map(|names| names.concat())
-        .collect();
-
-    let mut checked = 0;
-    for name in released.iter().flatten() {
-        for prefix in (1..=name.len()).map(|length| &name[..length]) {
-            if let Some(option) = resolve(&released, prefix) {
-                assert_eq!(resolve(&current, prefix), Some(option), "--{prefix}");
-                checked += 1;
-            }
-        }
-    }
-    assert!(checked > 150, "{checked}");
-}
-
-/// As the parser does: a whole name or alias, or else the prefix of exactly one option.
-fn resolve<'a>(options: &[Vec<&'a str>], typed: &str) -> Option<&'a str> {
-    if let Some(names) = options.iter().find(|names| names.contains(&typed)) {
-        return Some(names[0]);
-    }
-
-    let begins = |names: &&Vec<&str>| names.iter().any(|name| name.starts_with(typed));
-    match options.iter().filter(begins).collect::<Vec<_>>()[..] {
-        [names] => Some(names[0]),
-        _ => None,
     }
 }
 
