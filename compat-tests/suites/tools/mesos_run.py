@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import cgroups, http
+from harness import http, plain_image
 from harness.cli import Mesos
 from harness.cluster import Cluster, OurAgent
 from harness.linux_agent import linux_agent
@@ -153,7 +153,7 @@ def test_an_image_on_an_agent_without_support_names_the_flags(mesos):
 
 
 @pytest.mark.ours_only("Apache agents do not report pulls")
-@pytest.mark.skipif(bool(cgroups.why_not()), reason=str(cgroups.why_not()))
+@pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))
 def test_a_slow_pull_is_reported_and_the_images_own_command_runs(tmp_path):
     flags = {"isolation": "filesystem/linux,docker/runtime", "image_providers": "docker", "docker_store_dir": tmp_path / "store"}
     released = threading.Event()
@@ -179,7 +179,7 @@ def test_a_slow_pull_is_reported_and_the_images_own_command_runs(tmp_path):
 
 
 @pytest.mark.ours_only("Apache agents set no HOME")
-@pytest.mark.skipif(bool(cgroups.why_not()), reason=str(cgroups.why_not()))
+@pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))
 def test_latest_is_pulled_again_and_the_images_settings_are_used_or_named(tmp_path):
     flags = {"isolation": "filesystem/linux,docker/runtime", "image_providers": "docker",
              "docker_store_dir": tmp_path / "store"}
