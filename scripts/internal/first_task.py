@@ -25,6 +25,8 @@ import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PACKAGES = ["master", "agent", "cli", "executor", "launch", "standalone"]
+# Those that the SDK's tests enable. With fewer, scripts/test would compile the SDK and `mesos` again.
+FEATURES = "mesos-sdk/executor,mesos-sdk/tls,mesos-sdk/v0"
 PROGRAMS = ["mesos-master", "mesos-agent", "mesos-execute", "mesos-executor", "mesos-containerizer", "mesos-fetcher"]
 GREETING = "hello from a Mesos task"
 COMMAND = f'echo "{GREETING}" && sleep 0.2'
@@ -46,7 +48,7 @@ def target_directory() -> pathlib.Path:
 
 def build() -> pathlib.Path:
     target = target_directory()
-    packages = [f"--package={package}" for package in PACKAGES]
+    packages = [f"--package={package}" for package in PACKAGES] + [f"--features={FEATURES}"]
     if subprocess.run(["cargo", "build", "--locked", "--message-format=short", f"--target-dir={target}", *packages], cwd=ROOT).returncode:
         raise Failure("the programs do not build")
     return target.resolve() / "debug"
