@@ -11,6 +11,7 @@ import pytest
 from . import cluster as clusters, http, messages
 from .batch import Json
 from .cgroups import matching, remove_cgroup, why_not
+from .long import long
 from .own_cluster import OwnCluster
 from .preflight import preflight
 from .tasks import command_task
@@ -20,12 +21,15 @@ from .zookeeper import AGENTS, FollowingAgent
 
 ROOT = f"takeover-{os.getpid()}"
 POSIX = dict(launcher="posix", isolation="posix/cpu,posix/mem,disk/du,volume/sandbox_path")
-#: Each goes there and back. With COMPAT_LONG the other one begins, too.
-ORDERS = [("upstream", "ours"), ("ours", "upstream")][:2 if os.environ.get("COMPAT_LONG") else 1]
 AWARE = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT", "TASK_KILLING_STATE")
 RELEASED = pathlib.Path(os.environ.get("COMPAT_RELEASED", "/nowhere"))
+#: The builds that ours takes over from.
+PREDECESSORS: list[Any] = ["upstream"]
+#: Each goes there and back.
+ORDERS = [("upstream", "ours"), pytest.param("ours", "upstream", marks=long)]
 if RELEASED.exists():
-    ORDERS.append(("released", "ours"))
+    PREDECESSORS.append(pytest.param("released", marks=long))
+    ORDERS.append(pytest.param("released", "ours", marks=long))
 
 
 class InstalledAgent(FollowingAgent):

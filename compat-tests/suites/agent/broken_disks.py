@@ -4,36 +4,30 @@ Frameworks still learn of ended tasks and of launches, healthy tasks run on, and
 twice. The file systems are real ones, on loop devices.
 """
 
-import base64
 import contextlib
 import json
 import os
-import pathlib
 import signal
 import subprocess
 import time
 
 import pytest
 
-from harness import http, messages, privileges, task_groups
-from harness.batch import Batch
-from harness.cli import Mesos
-from harness.cluster import OurAgent
+from harness import messages, privileges
 from harness.long import long
-from harness.own_cluster import OwnCluster
 from harness.persistent_volumes import volume
-from harness.sim_agent import ENDED
 from harness.takeover import RELEASED
 from harness.tasks import command_task
 from harness.waiting import eventually, never, takes
+from suites.agent.support.disk_machine import Machine, is_alive, start  # noqa: F401
 from suites.agent.support.loop_disk import LoopDisk
 
+# ruff: noqa: F811
 pytestmark = [
     pytest.mark.ours_only("the agent of 1.11.0 exits or blocks"),
     privileges.needs(privileges.MOUNTS),
 ]
 
-BOOT = 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"'
 SLOW_RENAME = """
 #include <fcntl.h>
 #include <stdio.h>
@@ -45,169 +39,6 @@ int rename(const char *from, const char *to) {
     return renameat(AT_FDCWD, from, AT_FDCWD, to);
 }
 """
-
-
-def is_alive(pid):
-    try:
-        return ") Z " not in pathlib.Path(f"/proc/{pid}/stat").read_text()
-    except OSError:
-        return False
-
-
-class Machine(OwnCluster):
-    """Its work directory is `disk`. Tasks record each of their starts elsewhere."""
-
-    def __init__(self, daemons, directory, stack, file_system="ext4", kind="ours", **flags):
-        def take(daemon):
-            daemons(daemon)
-            if isinstance(daemon, OurAgent):
-                self.disk = LoopDisk(file_system, daemon.work_dir, directory, "400M")
-                stack.callback(self.disk.thaw)
-
-        self.record = directory / "starts"
-        self.record.touch()
-        self.command = f"echo $$ $TASK >>{self.record}; exec sleep 1000"
-        super().__init__(take, kind, executor_reregistration_timeout="15secs", **flags)
-        self.batch = Batch(self.master.address, "batch")
-        stack.callback(self.batch.scheduler.close)
-
-    def command_of(self, name):
-        return self.command.replace("$TASK", name)
-
-    def starts(self, name):
-        """The process IDs."""
-        lines = (line.split() for line in self.record.read_text().splitlines())
-        return [int(pid) for pid, task in lines if task == name]
-
-    def launch(self, name):
-        self.batch.launch([name], self.command_of(name))
-
-    def launch_group(self, name):
-        def operations(offer):
-            executor = {
-                "type": "DEFAULT",
-                "executor_id": {"value": "group"},
-                "framework_id": {"value": self.batch.scheduler.framework_id},
-                "resources": messages.resources(0.1, 32, 32, role="dev"),
-            }
-            tasks = [task_groups.task(name, self.command_of(name))(offer)]
-            group = {"executor": executor, "task_group": {"tasks": tasks}}
-            return [{"type": "LAUNCH_GROUP", "launch_group": group}]
-
-        self.batch.accept(operations)
-
-    def run(self, name, launch=None):
-        """Returns the task's process ID, once the agent has stored its acknowledgements."""
-        (launch or self.launch)(name)
-        self.batch.wait([name], ["TASK_RUNNING"])
-        uuid = base64.b64decode(self.batch.statuses[name][-1]["uuid"])
-        pattern = f"meta/slaves/latest/frameworks/*/executors/*/runs/latest/tasks/{name}/*.updates"
-        (updates,) = self.agent.work_dir.glob(pattern)
-        eventually(lambda: updates.read_bytes().endswith(uuid), 30, "the acknowledgement is stored")
-        return eventually(lambda: self.starts(name), 30, f"{name} has started")[0]
-
-    def ends(self, name):
-        self.batch.pump()
-        return [state for state in self.batch.states(name) if state in ENDED]
-
-    def await_end(self, name):
-        eventually(lambda: self.ends(name), 120, f"{name} has ended")
-        return next(one for one in self.batch.statuses[name] if one["state"] in ENDED)
-
-    def await_executors(self, *names):
-        """Until the agent has only these, and so has stored all acknowledgements of the others."""
-
-        def has_only_those():
-            self.batch.pump()
-            frameworks = self.agent.state()["frameworks"]
-            own = (one for one in frameworks if one["name"] == "batch")
-            return {executor["id"] for one in own for executor in one["executors"]} == set(names)
-
-        self.agent.until(has_only_those, 90, f"has only the executors {names}")
-
-    def reboot(self):
-        self.disk.cut_power()
-        self.agent.signal(signal.SIGKILL)
-        self.agent.reap()
-        self.disk.thaw()
-        self.stop_agent()
-        self.disk.close()
-
-        self.disk.mount()
-        boot_id = self.agent.directory / "boot_id"
-        boot_id.write_text(pathlib.Path("/proc/sys/kernel/random/uuid").read_text())
-        self.agent.enter = ["unshare", "--mount", "sh", "-c", BOOT, str(boot_id)]
-        self.agent.restart(runtime_dir=self.agent.directory / "run-after-reboot")
-
-
-@pytest.fixture
-def start(daemons, tmp_path):
-    """Thaws the disk before `daemons` ends the agent."""
-    with contextlib.ExitStack() as stack:
-        yield lambda *how, **flags: Machine(daemons, tmp_path, stack, *how, **flags)
-
-
-def replicas(machine):
-    """The IDs of the service's running tasks, each with its agent's."""
-    tasks = http.get_json(machine.master.address, "/master/tasks")["tasks"]
-    running = (one for one in tasks if one["state"] == "TASK_RUNNING")
-    return {one["id"]: one["slave_id"] for one in running if one["name"].startswith("web")}
-
-
-@long
-@pytest.mark.parametrize("kind", ["ours", "mixed"])
-@pytest.mark.parametrize("fault", ["fail", "freeze"])
-@pytest.mark.parametrize("file_system", ["ext4", "xfs"])
-def test_a_dead_replica_is_replaced_elsewhere(start, daemons, tmp_path, file_system, fault, kind):
-    machine = start(file_system, kind)
-    healthy, job = machine.run("healthy"), machine.run("job")
-    member = machine.run("member", machine.launch_group)
-    mesos = Mesos(tmp_path, machine.master.address)
-    with mesos.running("run --name web --replicas 2 -- sh -c", machine.command_of("web")):
-        eventually(lambda: len(replicas(machine)) == len(machine.starts("web")) == 2, 60, "2 run")
-        dead, survivor = machine.starts("web")
-
-        getattr(machine.disk, fault)()
-        for pid in (dead, job):
-            os.kill(pid, signal.SIGKILL)
-        machine.batch.scheduler.kill("member", machine.agent_id)
-        machine.launch("new")
-        other = daemons(OurAgent(machine.master.address)).start().wait_registered()
-
-        assert machine.await_end("job")["state"] == "TASK_FAILED"
-        assert machine.await_end("member")["state"] == "TASK_KILLED" and not is_alive(member)
-        dropped = machine.await_end("new")
-        assert dropped["state"] == "TASK_DROPPED"
-        assert str(machine.agent.work_dir) in dropped["message"]
-        eventually(lambda: other in replicas(machine).values(), 180, "the replica is replaced", 1)
-        assert is_alive(healthy) and is_alive(survivor) and not machine.ends("healthy")
-        assert machine.agent.registered_with_master() == machine.agent_id
-
-        # A failed file system needs a reboot. A frozen one gets each remedy under one master.
-        if fault == "freeze" and kind == "ours":
-            machine.disk.thaw()
-            machine.await_executors("healthy")
-            machine.restart_agent()
-            machine.await_executors("healthy")
-            assert is_alive(healthy) and is_alive(survivor)
-            assert [len(machine.ends(name)) for name in ("job", "member", "new")] == [1, 1, 1]
-        else:
-            machine.reboot()
-            machine.await_end("healthy")
-            machine.await_executors()
-
-        # The reboot has ended the other replica too.
-        expected = 3 if is_alive(survivor) else 4
-
-        def is_whole():
-            pids = machine.starts("web")
-            return len(pids) >= expected and sum(map(is_alive, pids)) == len(replicas(machine)) == 2
-
-        eventually(is_whole, 180, "the service is whole", 1)
-        assert len(machine.starts("web")) == expected
-        names = ("healthy", "job", "member", "new")
-        assert [len(machine.starts(name)) for name in names] == [1, 1, 1, 0]
-        assert machine.master.alive() and machine.agent.registered_with_master() == machine.agent_id
 
 
 def test_a_stall_of_five_seconds_only_delays_statuses_and_launches(start):

@@ -4,7 +4,8 @@ One mixed workload meets a frozen, slow or full disk, user lookups that fail or 
 hangs, a restart of Docker, or a paused agent. Its facts are compared with those in golden/peers.
 """
 
-import functools
+import concurrent.futures
+import os
 import re
 
 import pytest
@@ -18,31 +19,45 @@ pytestmark = pytest.mark.ours_only("the facts of Apache Mesos are recorded")
 
 IN_CI = ["frozen-45s", "lookups-fail"]
 CELLS = [pytest.param(cell, marks=[] if cell in IN_CI else [long]) for cell in TROUBLES]
+#: A cell mostly waits for its trouble to end.
+CONCURRENT_CELLS = 2
 
 
-@functools.cache
-def run(cell):
+@pytest.fixture(scope="module")
+def runs(request):
+    """Starts each selected cell once."""
     if reason := cells.why_not():
         pytest.skip(reason)
-    return cells.run(cell, BIN_DIR)
+
+    items = [item for item in request.session.items if item.module is request.module]
+    selected = dict.fromkeys(
+        item.callspec.params["cell"] for item in items if "runs" in item.fixturenames
+    )
+    unskipped = [cell for cell in selected if cell in IN_CI or os.environ.get("COMPAT_LONG")]
+
+    pool = concurrent.futures.ThreadPoolExecutor(CONCURRENT_CELLS)
+    yield {cell: pool.submit(cells.run, cell, BIN_DIR) for cell in unskipped}
+    pool.shutdown(cancel_futures=True)
 
 
 @pytest.mark.parametrize("cell", CELLS)
-def test_we_keep_every_good_fact_of_the_peers(cell):
-    facts, log = run(cell)
+def test_we_keep_every_good_fact_of_the_peers(runs, cell):
+    facts, log = runs[cell].result()
     lost = peers.lost(cell, facts)
     assert not lost, f"{log}\nOnly these releases have these facts: {lost}"
 
 
 @long
-def test_without_trouble_every_fact_is_good():
-    facts, log = run("no-trouble")
+@pytest.mark.parametrize("cell", ["no-trouble"])
+def test_without_trouble_every_fact_is_good(runs, cell):
+    facts, log = runs[cell].result()
     assert [fact for fact, holds in facts.items() if not holds] == [], log
 
 
-def test_failing_user_lookups_end_no_running_task():
+@pytest.mark.parametrize("cell", ["lookups-fail"])
+def test_failing_user_lookups_end_no_running_task(runs, cell):
     # No peer has all of these facts.
-    facts, log = run("lookups-fail")
+    facts, log = runs[cell].result()
     kept = {fact: holds for fact, holds in facts.items() if fact.endswith(" kept its process")}
     assert kept["image-service kept its process"] and all(kept.values()), log
 

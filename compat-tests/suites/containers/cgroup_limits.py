@@ -120,7 +120,7 @@ def test_a_task_cannot_leave_its_own_limits_for_those_of_its_pod():
 
 
 @pytest.mark.ours_only("in 1.11.0 the executor's update can overtake the kernel's notification")
-@pytest.mark.parametrize("rounds", [1, pytest.param(25, marks=long)])
+@pytest.mark.parametrize("rounds", [1, pytest.param(25, marks=[long, pytest.mark.soak])])
 def test_every_oom_kill_carries_its_reason(site, rounds):
     cases = [("command", USE_UP_MEMORY), ("command", f"{USE_UP_MEMORY}; true"), ("pod", USE_UP_MEMORY), ("task limits", USE_UP_MEMORY)]
     ends = [site.end(start(site, kind, command, mem=32)) for kind, command in cases * rounds]

@@ -4,18 +4,21 @@ A case fails if an acknowledged row is missing, a task does not find its predece
 is ended without an order, or a task fails or never starts. A task may wait for a writer. Between two launches, the image, the user,
 the path, the executor or a file in the sandbox can change. The exceptions are in support/harm/expected.py.
 
-The short form has the first 35 seeds, and COMPAT_LONG has 300. COMPAT_HARM_SEEDS=17,300-599 plays only those seeds.
+CI plays the first 35 seeds. Of the first 300, a release adds each that has a new pair of values,
+and a soak run adds the rest. COMPAT_HARM_SEEDS=17,300-599 plays only those seeds.
 COMPAT_HARM_PODMAN=1 plays only the cases with Docker containers under our agent, and with Podman.
 """
 
 import contextlib
 import dataclasses
+import itertools
 import os
 
 import pytest
 
 from harness import dockerd, messages, plain_image, podman
 from harness.docker_tasks import running_daemon
+from harness.long import long
 from suites.containers.support.harm import cases, expected, images, runner
 
 REASON = plain_image.why_not() or dockerd.why_not()
@@ -23,18 +26,40 @@ pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
 SAMPLE = [*cases.FORMER_FAULTS, *cases.OTHERS, *map(cases.draw, range(35))]
 
 
+def pairs_of(case):
+    _, *values = dataclasses.asdict(case).items()
+    return set(itertools.combinations(values, 2))
+
+
+def long_cases():
+    """Each with its marks."""
+    known = set().union(*map(pairs_of, SAMPLE))
+    for case in map(cases.draw, range(35, 300)):
+        yield case, [long, pytest.mark.soak] if pairs_of(case) <= known else [long]
+        known |= pairs_of(case)
+
+
 def seeded_cases():
+    """Each with its marks."""
     if spans := os.environ.get("COMPAT_HARM_SEEDS"):
         ends = [span.split("-") for span in spans.split(",")]
-        return [cases.draw(seed) for end in ends for seed in range(int(end[0]), int(end[-1]) + 1)]
-    return SAMPLE + [cases.draw(seed) for seed in range(35, 300) if os.environ.get("COMPAT_LONG")]
+        seeds = [seed for end in ends for seed in range(int(end[0]), int(end[-1]) + 1)]
+        return [(cases.draw(seed), []) for seed in seeds]
+
+    # `outcomes` would also play a case that is collected only to be skipped.
+    more = long_cases() if os.environ.get("COMPAT_LONG") else []
+    return [*((case, []) for case in SAMPLE), *more]
 
 
 def chosen_cases():
     def suits_podman(case):
         return case.executor.endswith("docker") and "apache" not in case.agent
 
-    return [case for case in seeded_cases() if suits_podman(case) or not images.WITH_PODMAN]
+    return [
+        pytest.param(case, id=case.name, marks=marks)
+        for case, marks in seeded_cases()
+        if suits_podman(case) or not images.WITH_PODMAN
+    ]
 
 
 @pytest.fixture(scope="module")
@@ -59,7 +84,7 @@ def outcomes(request, target, daemon):
     return runner.play(selected, target)
 
 
-@pytest.mark.parametrize("case", chosen_cases(), ids=lambda case: case.name)
+@pytest.mark.parametrize("case", chosen_cases())
 def test_a_case_does_only_the_harm_that_is_known(outcomes, target, case):
     outcome = outcomes[case]
     print(case, *outcome.notes, sep="\n")

@@ -12,6 +12,7 @@ from harness import cluster as clusters
 from harness import http, messages
 from harness.attach import TERMINAL, talk
 from harness.cgroups import matching
+from harness.long import long
 from harness.resource_provider import ResourceProvider
 from harness.takeover import ORDERS, POSIX, ROOT, Node, node  # noqa: F401
 from harness.tasks import command_task, custom_task
@@ -22,7 +23,7 @@ pytestmark = [pytest.mark.ours_only("both builds take part"), pytest.mark.needs(
 #: The default of root, with what is usually asked for.
 LINUX = dict(launcher="linux", cgroups_root=ROOT, cgroups_enable_cfs="true",
              isolation="filesystem/linux,namespaces/pid,cgroups/cpu,cgroups/mem,cgroups/pids,disk/du,volume/sandbox_path")
-LAUNCHERS = {"linux": LINUX, "posix": POSIX} if os.environ.get("COMPAT_LONG") else {"linux": LINUX}
+LAUNCHERS = {"linux": LINUX, "posix": POSIX}
 #: Starts nothing, so that the processes of containers stay the same ones.
 WAITS = "mkfifo end; echo said; read line < end"
 
@@ -90,7 +91,7 @@ class Tasks:
             node.scheduler.update_to(f"{name}-{kind}", state, 0 if kind == "unacknowledged" else since)
 
 
-@pytest.mark.parametrize("launcher", LAUNCHERS)
+@pytest.mark.parametrize("launcher", ["linux", pytest.param("posix", marks=long)])
 @pytest.mark.parametrize("first, second", ORDERS)
 def test_tasks_go_on_under_an_agent_of_the_other_build_and_back(node, launcher, first, second):
     # upstream: SlaveRecoveryTest.RecoverSlaveState, SlaveRecoveryTest.RecoverTaskStatusUpdateManager

@@ -1,7 +1,8 @@
-"""Every machine is patched three times, under eight services, an update, a job and a client."""
+"""Every machine is patched repeatedly, under eight services, an update, a job and a client."""
 
 import concurrent.futures
 import contextlib
+import os
 import random
 import sys
 import threading
@@ -21,7 +22,8 @@ pytestmark = [
     pytest.mark.ours_only("Apache Mesos cannot kill single tasks"),
 ]
 SERVICES = {"web": 3} | dict.fromkeys("api auth cart feed mail pay search".split(), 2)
-ROUNDS = 3
+#: One round comes before the update, and one after it. More rounds only repeat that.
+ROUNDS = 3 if os.environ.get("COMPAT_SOAK") else 2
 SERVER = r"""
 import os, socket
 server = socket.create_server(("127.0.0.1", int(os.environ["PORT"])))

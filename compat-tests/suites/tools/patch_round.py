@@ -1,9 +1,10 @@
-"""The guide's script patches three machines three times, under services that cannot all move.
+"""The guide's script patches three machines repeatedly, under services that cannot all move.
 
 The cluster also has trouble that is no reason to stop: a leftover reservation, an app that crashed
 and was deleted, and a broken service on a fourth machine.
 """
 
+import os
 import time
 
 import pytest
@@ -28,7 +29,8 @@ pytestmark = [
 ]
 HOSTS = ["node1", "node2", "node3"]
 COUNTS = {"db": 3, "edge": 3, "pg": 1, "pinned": 1, "large": 3, "web": 3}
-ROUNDS = 3
+#: The second round meets what the first has left behind. More rounds only repeat that.
+ROUNDS = 3 if os.environ.get("COMPAT_SOAK") else 2
 #: The start of each note, and how often a round prints it.
 NOTES = {
     "service db of framework shop stays one replica short": 3,
