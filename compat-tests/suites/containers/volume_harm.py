@@ -35,7 +35,10 @@ def long_cases():
     """Each with its marks."""
     known = set().union(*map(pairs_of, SAMPLE))
     for case in map(cases.draw, range(35, 300)):
-        yield case, [long, pytest.mark.soak] if pairs_of(case) <= known else [long]
+        if not pairs_of(case) <= known:
+            yield case, [long]
+        elif os.environ.get("COMPAT_SOAK"):
+            yield case, [long, pytest.mark.soak]
         known |= pairs_of(case)
 
 
