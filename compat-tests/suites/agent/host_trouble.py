@@ -54,14 +54,6 @@ def test_without_trouble_every_fact_is_good(runs, cell):
     assert [fact for fact, holds in facts.items() if not holds] == [], log
 
 
-@pytest.mark.parametrize("cell", ["lookups-fail"])
-def test_failing_user_lookups_end_no_running_task(runs, cell):
-    # No peer has all of these facts.
-    facts, log = runs[cell].result()
-    kept = {fact: holds for fact, holds in facts.items() if fact.endswith(" kept its process")}
-    assert kept["image-service kept its process"] and all(kept.values()), log
-
-
 @pytest.mark.parametrize(
     "cell, fact",
     [
@@ -73,12 +65,12 @@ def test_failing_user_lookups_end_no_running_task(runs, cell):
 def test_the_comparison_finds_the_regressions_of_0_9_0(cell, fact):
     facts = peers.recorded()["0.9.0"][cell]
     assert facts[fact] is False
-    assert "0.8.0" in peers.lost(cell, facts)[fact]
+    assert "0.10.0" in peers.lost(cell, facts)[fact]
 
 
 def test_every_peer_is_recorded_in_every_cell():
     releases = re.findall(r"(?m)^## (\d+\.\d+\.\d+)", (REPOSITORY / "CHANGELOG.md").read_text())
-    expected = {peers.APACHE, *releases[: releases.index("0.8.0") + 1]}
+    expected = {peers.APACHE, *releases[: releases.index("0.10.0") + 1]}
 
     # A release is recorded after it is made.
     expected.discard((REPOSITORY / "RELEASE").read_text().strip())

@@ -1,6 +1,6 @@
 """Records a release's facts in golden/peers. Run it as root, in compat-tests:
 
-    ../.cache/compat-venv/bin/python -m suites.agent.support.trouble.record 0.9.0
+    ../.cache/compat-venv/bin/python -m suites.agent.support.trouble.record 0.10.0
 
 Each cell runs three times, and the facts on which the runs disagree are left out.
 """
