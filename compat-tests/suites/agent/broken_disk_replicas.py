@@ -1,6 +1,6 @@
 """A service stays whole although the work directory of one of its agents fails or hangs.
 
-Each case waits for more than a minute, so these run beside the suite `broken_disks`.
+Each case waits for about a minute, so these run beside the suite `broken_disks`.
 """
 
 import os
@@ -30,20 +30,9 @@ def replicas(machine):
     return {one["id"]: one["slave_id"] for one in running if one["name"].startswith("web")}
 
 
-@pytest.mark.parametrize(
-    ("file_system", "fault", "kind"),
-    [
-        # These four have every pair of values, and each remedy for each fault.
-        ("ext4", "fail", "ours"),
-        ("xfs", "fail", "mixed"),
-        ("ext4", "freeze", "mixed"),
-        ("xfs", "freeze", "ours"),
-        pytest.param("ext4", "fail", "mixed", marks=pytest.mark.soak),
-        pytest.param("xfs", "fail", "ours", marks=pytest.mark.soak),
-        pytest.param("ext4", "freeze", "ours", marks=pytest.mark.soak),
-        pytest.param("xfs", "freeze", "mixed", marks=pytest.mark.soak),
-    ],
-)
+@pytest.mark.parametrize("kind", ["ours", "mixed"])
+@pytest.mark.parametrize("fault", ["fail", "freeze"])
+@pytest.mark.parametrize("file_system", ["ext4", "xfs"])
 def test_a_dead_replica_is_replaced_elsewhere(start, daemons, tmp_path, file_system, fault, kind):
     machine = start(file_system, kind)
     healthy, job = machine.run("healthy"), machine.run("job")
