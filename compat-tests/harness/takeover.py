@@ -21,15 +21,15 @@ from .zookeeper import AGENTS, FollowingAgent
 
 ROOT = f"takeover-{os.getpid()}"
 POSIX = dict(launcher="posix", isolation="posix/cpu,posix/mem,disk/du,volume/sandbox_path")
+#: Each goes there and back. In the long form the other one begins, too.
+ORDERS = [pytest.param("upstream", "ours"), pytest.param("ours", "upstream", marks=long)]
+#: The builds that ours takes over from.
+EARLIER = [pytest.param("upstream")]
 AWARE = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT", "TASK_KILLING_STATE")
 RELEASED = pathlib.Path(os.environ.get("COMPAT_RELEASED", "/nowhere"))
-#: The builds that ours takes over from.
-PREDECESSORS: list[Any] = ["upstream"]
-#: Each goes there and back.
-ORDERS = [("upstream", "ours"), pytest.param("ours", "upstream", marks=long)]
 if RELEASED.exists():
-    PREDECESSORS.append(pytest.param("released", marks=long))
     ORDERS.append(pytest.param("released", "ours", marks=long))
+    EARLIER.append(pytest.param("released", marks=long))
 
 
 class InstalledAgent(FollowingAgent):

@@ -248,7 +248,7 @@ def test_without_the_guard_a_covered_task_runs_with_warnings(tmp_path):
         assert (directory_of(own) / "data/rows").read_text() == "row\n"
 
 
-@pytest.mark.parametrize("first", takeover.PREDECESSORS)
+@pytest.mark.parametrize("first", takeover.EARLIER)
 def test_doctor_names_the_tasks_that_an_earlier_agent_started_without_backing(
     daemons, tmp_path, first
 ):

@@ -96,7 +96,7 @@ def test_a_second_path_through_the_mount_point_of_a_host_directory_fails_its_tas
     assert "the mount point of another volume" in site.reaches(task, "TASK_FAILED")["message"]
 
 
-@pytest.mark.parametrize("first", takeover.PREDECESSORS)
+@pytest.mark.parametrize("first", takeover.EARLIER)
 def test_doctor_names_the_sources_that_an_earlier_agent_has_ignored(daemons, tmp_path, first):
     node = takeover.Node(daemons, first, executor_reregistration_timeout="15secs", **FLAGS)
     node.scheduler.call("TEARDOWN")
