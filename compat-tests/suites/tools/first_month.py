@@ -1,4 +1,4 @@
-"""Every machine is patched repeatedly, under eight services, an update, a job and a client."""
+"""Every machine is patched, under up to eight services, an update, a job and a client."""
 
 import concurrent.futures
 import contextlib
@@ -22,8 +22,6 @@ pytestmark = [
     pytest.mark.ours_only("Apache Mesos cannot kill single tasks"),
 ]
 SERVICES = {"web": 3} | dict.fromkeys("api auth cart feed mail pay search".split(), 2)
-#: One round comes before the update, and one after it. More rounds only repeat that.
-ROUNDS = 3 if os.environ.get("COMPAT_SOAK") else 2
 SERVER = r"""
 import os, socket
 server = socket.create_server(("127.0.0.1", int(os.environ["PORT"])))
@@ -49,8 +47,8 @@ def request(replicas):
     return None
 
 
-def send_requests(cluster, stop):
-    frameworks = {name: cluster.tasks(name)[0]["framework_id"] for name in SERVICES}
+def send_requests(cluster, services, stop):
+    frameworks = {name: cluster.tasks(name)[0]["framework_id"] for name in services}
     responses = []
     while True:
         for name, framework in frameworks.items():
@@ -93,17 +91,21 @@ def update(cluster, scheduler):
     assert_no_findings(cluster)
 
 
-@pytest.mark.parametrize("agents", [2, 3])
-def test_no_request_is_lost_and_no_service_is_two_replicas_short(site, agents):  # noqa: F811
+# Replicas move one at a time, and with two agents each drain moves all of them.
+@pytest.mark.parametrize(
+    ("agents", "size"), [(2, 4), (3, 8), pytest.param(2, 8, marks=pytest.mark.soak)]
+)
+def test_no_request_is_lost_and_no_service_is_two_replicas_short(site, agents, size):  # noqa: F811
+    services = dict(list(SERVICES.items())[:size])
     site.start(agents=0, allocation_interval="1secs")
     for _ in range(agents):
         ports = ",".join(f"{port}-{port}" for port in sorted(free_port() for _ in range(20)))
         site.add_agent(resources=f"cpus:4;mem:4096;ports:[{ports}]")
 
     schedulers = {}
-    for name, count in SERVICES.items():
+    for name, count in services.items():
         schedulers[name], _ = site.serve(name, count, "--port --env VERSION=1", COMMAND)
-    for name, count in SERVICES.items():
+    for name, count in services.items():
         site.settle(name, count)
     job = site.start_job()
     job_agent = site.tasks("backup")[0]["slave_id"]
@@ -112,21 +114,23 @@ def test_no_request_is_lost_and_no_service_is_two_replicas_short(site, agents): 
     since = time.time()
     stop = threading.Event()
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        client = pool.submit(send_requests, site, stop)
+        client = pool.submit(send_requests, site, services, stop)
         try:
-            for number in range(ROUNDS):
-                for agent, host in site.hostnames.items():
-                    patch(site, host, has_job=number == 0 and agent == job_agent)
-                # The later drains must not take the update's kills for their own.
-                if number == 0:
-                    update(site, schedulers["web"])
+            for agent, host in site.hostnames.items():
+                patch(site, host, has_job=agent == job_agent)
+            update(site, schedulers["web"])
+
+            # A later drain must not take the update's kills for its own.
+            hosts = list(site.hostnames.values())
+            for host in hosts * 2 if os.environ.get("COMPAT_SOAK") else hosts[:1]:
+                patch(site, host, has_job=False)
         finally:
             stop.set()
 
     responses = client.result()
     print(f"{len(responses)} requests in {time.time() - since:.0f} s")
-    assert set(responses) == {(name, "1") for name in SERVICES} | {("web", "2")}
+    assert set(responses) == {(name, "1") for name in services} | {("web", "2")}
     assert job.wait(60) == 0
-    for name, count in SERVICES.items():
+    for name, count in services.items():
         assert site.fewest_healthy(name, since) == count - 1, name
         assert len(site.healthy(name)) == count
