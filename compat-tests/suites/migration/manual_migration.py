@@ -23,7 +23,6 @@ pytestmark = [
     pytest.mark.ours_only("the manual is ours"),
     pytest.mark.needs(*PROGRAMS),
     pytest.mark.skipif(bool(why_not() or missing()), reason=str(why_not() or missing())),
-    pytest.mark.skipif(not shutil.which("rpmbuild"), reason="not installed: rpm"),
 ]
 MIGRATE, ROLL_BACK = "migration.md", "guides/roll-back.md"
 #: The machines keep their files in memory, so this tarball only links to the programs.
@@ -71,8 +70,8 @@ class Shell:
 def fleet(daemons, tmp_path):
     packages = tmp_path / "packages"
     packages.mkdir()
-    our_packages(packages)
-    their_packages(packages)
+    our_packages(packages, formats="deb")
+    their_packages(packages, formats="deb")
 
     with own_network(), contextlib.ExitStack() as stack:
         stack.callback(shutil.rmtree, packages)
@@ -86,7 +85,7 @@ def fleet(daemons, tmp_path):
 
         fleet = Fleet(tmp_path, packages, "deb", hosts[:3], hosts[3:5])
         fleet.workstation = hosts[5]
-        fleet.start("zk://zk1:2181,zk2:2181,zk3:2181/mesos")
+        fleet.start("zk://zk1:2181,zk2:2181,zk3:2181/mesos", default_timers=True)
         yield fleet
 
 

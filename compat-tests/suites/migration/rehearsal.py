@@ -3,7 +3,6 @@
 import contextlib
 import os
 import pathlib
-import re
 import shutil
 import subprocess
 
@@ -15,7 +14,7 @@ from harness.cluster import BIN_DIR, ORACLE, REPOSITORY, OurMaster, oracle_envir
 from harness.cluster import with_openssl
 from harness.long import long, long_with
 from suites.migration.support import agent_hosts, postgres, rehearsal_files, secured_fleet, switches
-from suites.migration.support.agent_hosts import LAYOUTS
+from suites.migration.support.agent_hosts import LAYOUTS, WORK_DIR
 from suites.migration.support.databases import Databases
 from suites.migration.support.upgrade_guide import UpgradeGuide
 from harness.fleet import ANSIBLE, HELPERS
@@ -31,6 +30,20 @@ PREPARED = os.environ.get("COMPAT_REHEARSAL_FILES")
 INSTALLED_HELPERS = pathlib.Path("/usr/libexec/mesos")
 ANSIBLE_FAILED = 2
 _, needs_ansible = long_with(ANSIBLE)
+soak = pytest.mark.soak
+#: Clusters keep the default timers. A single agent also runs beside other suites, and in the slow guest.
+GENEROUS_TIMERS = {"executor_registration_timeout": "10mins", "executor_reregistration_timeout": "15secs"}
+#: For postinst. The servers go on writing to the moved volumes without an error, and their successors get the copies.
+REPLACE_VOLUMES_BY_COPIES = f"""
+for volume in {WORK_DIR}/volumes/roles/*/*; do
+  moved=$(mktemp -d /var/lib/mesos/moved-XXXXXX)/volume
+  mv $volume $moved
+  cp -a $moved $volume
+  rm $volume/db/postmaster.pid
+done
+"""
+#: For prerm. The next agent cannot reconnect to these executors, and ends their tasks.
+FORGET_EXECUTORS = f"rm -f {WORK_DIR}/meta/slaves/latest/frameworks/*/executors/*/runs/latest/pids/libprocess.pid\n"
 
 
 @pytest.fixture(scope="module")
@@ -52,19 +65,9 @@ def packages(files):
 
 
 @pytest.fixture(scope="module")
-def package_0_5_0(packages):
-    rehearsal_files.add_release(packages, "0.5.0")
-
-
-@pytest.fixture(scope="module")
-def package_0_6_0(packages):
-    rehearsal_files.add_release(packages, "0.6.0")
-
-
-@pytest.fixture(scope="module", params=["0.6.0", "0.7.0", "0.8.0", "0.9.0"])
-def earlier_release(packages, request):
-    rehearsal_files.add_release(packages, request.param)
-    return request.param
+def previous_package(packages):
+    if not PREPARED:
+        rehearsal_files.add_previous(packages)
 
 
 @pytest.fixture
@@ -88,18 +91,17 @@ def boot(files):
 
 @pytest.fixture
 def fleet(packages, boot, daemons, tmp_path, monkeypatch):
-    """fleet(layouts, master) returns a cluster with an agent for each layout, and its databases. The master may share an agent's machine."""
+    """fleet(layouts) returns a cluster with an agent for each layout, and its databases."""
     if reason := zookeeper.missing():
         pytest.skip(reason)
 
-    def make(layouts, master="master1", secured=False):
+    def make(layouts, secured=False):
         trees = [pathlib.Path(with_openssl()["LD_LIBRARY_PATH"])] if secured else []
         daemons(zookeeper.ZooKeeper(port=2181, more="clientPortAddress=0.0.0.0\n")).start()
         agents = {boot(f"agent{number}", *trees, systemd=True): LAYOUTS[name]
                   for number, name in enumerate(layouts, 1)}
         flags = {machine: agent_hosts.prepare(machine, layout, packages, INSTALLED_HELPERS) for machine, layout in agents.items()}
-        leader = {machine.name: machine for machine in agents}.get(master)
-        leader = leader or boot(master, *trees, systemd=True)
+        leader = boot("master1", *trees, systemd=True)
         cluster = switches.ByPlaybook(tmp_path, packages, f"zk://{GATEWAY}:2181/mesos", leader, flags)
         if secured:
             secured_fleet.secure(cluster, GATEWAY, monkeypatch)
@@ -131,55 +133,43 @@ def from_apache(cluster, databases):
         databases.restart_and_count()
 
 
-def from_0_5_0(cluster, databases):
+def from_previous(cluster, databases, build="ours"):
     with contextlib.closing(databases):
-        cluster.start("0.5.0")
+        cluster.start("previous")
         databases.add()
-        cluster.migrate("ours")
+        cluster.migrate(build)
         databases.check("after the upgrade")
         databases.add()
         cluster.restart()
         databases.check("after the restart")
-        cluster.roll_back("0.5.0")
+        cluster.roll_back("previous")
         databases.check("after the rollback")
         databases.restart_and_count()
 
 
-def one_agent_by_package(machine, daemons, packages):
+def one_agent_by_package(machine, daemons, packages, build="ours"):
     master = start_master(daemons)
     layout = LAYOUTS["root-disk"]
-    flags = agent_hosts.prepare(machine, layout, packages, INSTALLED_HELPERS)
+    flags = agent_hosts.prepare(machine, layout, packages, INSTALLED_HELPERS) | GENEROUS_TIMERS
     # Only the genuine agent cannot use the default, which is on /run.
     del flags["runtime_dir"]
-    from_0_5_0(switches.ByPackage(machine, master, flags, packages), Databases(lambda: master, {machine: layout}))
+    from_previous(switches.ByPackage(machine, master, flags, packages), Databases(lambda: master, {machine: layout}), build)
 
 
-def one_agent_by_hand(boot, daemons, files, layout, programs):
+@pytest.mark.parametrize("name", ["root-disk", pytest.param("link", marks=[long, soak])])
+def test_one_agent_is_migrated_and_rolled_back_by_hand(boot, daemons, files, name):
+    programs, layout = BIN_DIR.resolve(), LAYOUTS[name]
     machine = boot("agent1", programs, systemd=False)
     master = start_master(daemons)
-    flags = agent_hosts.prepare(machine, layout, files, programs) | {"master": master}
+    flags = agent_hosts.prepare(machine, layout, files, programs) | GENEROUS_TIMERS | {"master": master}
     from_apache(switches.ByHand(machine, flags, programs), Databases(lambda: master, {machine: layout}))
 
 
-@pytest.mark.parametrize("layout", ["root-disk", pytest.param("link", marks=long)])
-def test_one_agent_is_migrated_and_rolled_back_by_hand(boot, daemons, files, layout):
-    one_agent_by_hand(boot, daemons, files, LAYOUTS[layout], BIN_DIR.resolve())
-
-
 @long
-def test_the_rehearsal_fails_with_0_5_0_in_our_place(boot, daemons, files):
-    programs = rehearsal_files.programs_of("0.5.0")
-    with pytest.raises(AssertionError, match="databases failed after the migration.*-command0-.*-pod2-"):
-        one_agent_by_hand(boot, daemons, files, LAYOUTS["root-disk"], programs)
-
-
-@needs_ansible
-@long
-def test_the_playbook_migrates_from_apache_and_rolls_back(fleet):
-    cluster, databases = fleet(LAYOUTS)
-    # The genuine agent derives its --work_dir, so the layout with a link cannot give it the real path.
-    cluster.variables["mesos_ignore_linked_work_dir"] = True
-    from_apache(cluster, databases)
+def test_a_planted_loss_of_rows_fails_the_rehearsal(previous_package, packages, boot, daemons):
+    rehearsal_files.add_faulty(packages, "loses-rows", "postinst", REPLACE_VOLUMES_BY_COPIES)
+    with pytest.raises(AssertionError, match=r"agent1-command0-run1 has \d+ of \d+ acknowledged rows"):
+        one_agent_by_package(boot("agent1", systemd=True), daemons, packages, "loses-rows")
 
 
 @needs_ansible
@@ -190,101 +180,77 @@ def test_a_secured_cluster_migrates_from_apache_and_rolls_back(fleet):
 
 @needs_ansible
 @long
-def test_a_secured_cluster_upgrades_0_6_0_and_returns_to_it_and_to_apache(package_0_6_0, fleet):
-    cluster, databases = fleet(["root-disk"], secured=True)
-    with contextlib.closing(databases):
-        cluster.start("0.6.0")
-        databases.add()
-        cluster.migrate("ours")
-        databases.check("after the upgrade")
-
-        databases.add()
-        cluster.roll_back("0.6.0")
-        databases.check("after the rollback to 0.6.0")
-
-        # The executors of 0.6.0 still run, and need the relay that our package leaves.
-        cluster.migrate("ours")
-        cluster.roll_back("theirs")
-        databases.check("after the rollback to Apache Mesos")
-
-        cluster.migrate("ours")
-        databases.check("after the last migration")
-        databases.restart_and_count()
-
-
-@long
-def test_a_secured_cluster_follows_the_manual_to_upgrade_and_roll_back(earlier_release, fleet):
+def test_a_secured_cluster_upgrades_and_rolls_back_by_the_manual_and_by_the_playbook(previous_package, fleet):
     cluster, databases = fleet(["root-disk"], secured=True)
     guide = UpgradeGuide(cluster)
     with contextlib.closing(databases):
-        cluster.start(earlier_release)
+        cluster.start("previous")
         databases.add()
 
         guide.prepare()
         guide.upgrade()
-        databases.check("after the upgrade")
+        databases.check("after the manual's upgrade")
 
         databases.add()
-        guide.roll_back(earlier_release)
-        databases.check("after the rollback")
+        guide.roll_back()
+        databases.check("after the manual's rollback")
+
+        # The executors of both releases run through all that follows.
+        cluster.migrate("ours")
+        databases.check("after the playbook's upgrade")
+        cluster.roll_back("theirs")
+        databases.check("after the rollback to Apache Mesos")
+
+        cluster.migrate("ours")
+        databases.check("after the migration")
+        cluster.roll_back("previous")
+        databases.check("after the playbook's rollback")
         databases.restart_and_count()
 
 
 @needs_ansible
 @long
-def test_the_secured_rehearsal_fails_with_0_6_0_in_our_place(package_0_6_0, fleet):
+@soak
+def test_a_planted_loss_of_tasks_fails_the_secured_rehearsal(packages, fleet):
+    rehearsal_files.add_faulty(packages, "loses-tasks", "prerm", FORGET_EXECUTORS)
     cluster, databases = fleet(["root-disk"], secured=True)
     with contextlib.closing(databases):
-        cluster.start("theirs")
-        cluster.migrate("0.6.0")
+        cluster.start("loses-tasks")
         databases.add()
 
         cluster.play("rollback", "theirs", status=ANSIBLE_FAILED)
-        with pytest.raises(AssertionError, match="databases failed after the rollback"):
+        with pytest.raises(AssertionError, match="databases failed after the rollback.*-command0-"):
             databases.check("after the rollback")
 
 
 @needs_ansible
 @long
-@pytest.mark.usefixtures("package_0_5_0")
-def test_the_playbook_upgrades_0_5_0_and_returns_to_it(fleet):
-    # 0.5.0 hides a disk below its work directory from the start, which needs a repair.
-    from_0_5_0(*fleet([name for name in LAYOUTS if name != "disk-below"]))
+@soak
+def test_the_playbook_migrates_from_apache_and_rolls_back(fleet):
+    cluster, databases = fleet(LAYOUTS)
+    # The genuine agent derives its --work_dir, so the layout with a link cannot give it the real path.
+    cluster.variables["mesos_ignore_linked_work_dir"] = True
+    from_apache(cluster, databases)
 
 
 @needs_ansible
 @long
-@pytest.mark.usefixtures("package_0_5_0")
-def test_the_playbook_installs_0_5_0_only_after_the_mounts_that_preflight_demands(fleet):
-    cluster, databases = fleet(["root-disk", "link", "disk-below"], master="agent1")
-    with contextlib.closing(databases):
-        cluster.start("ours")
-        databases.add()
-        assert "use rollback.yml" in cluster.play("migrate", "0.5.0", "--limit=agent2", status=ANSIBLE_FAILED)
-        beside_master, running, stopped = cluster.agents
-        for machine, limit in ((beside_master, "mesos_masters"), (running, running.name), (stopped, stopped.name)):
-            if machine is stopped:
-                machine.run("systemctl stop mesos-slave")
-            output = cluster.play("rollback", "0.5.0", f"--limit={limit}", status=ANSIBLE_FAILED)
-            commands = dict.fromkeys(re.findall(r"run `(mount [^`]*)`", output))
-            assert commands, output
-            machine.run("\n".join(commands))
-        databases.check("after the mounts")
-        cluster.roll_back("0.5.0")
-        databases.check("after the rollback")
-        databases.restart_and_count()
+@soak
+def test_the_playbook_upgrades_the_previous_release_and_returns_to_it(previous_package, fleet):
+    from_previous(*fleet(LAYOUTS))
 
 
 @long
-@pytest.mark.usefixtures("package_0_5_0")
-def test_one_packaged_agent_upgrades_0_5_0_and_returns_to_it(packages, boot, daemons):
+@soak
+def test_one_packaged_agent_upgrades_and_rolls_back(previous_package, packages, boot, daemons):
     one_agent_by_package(boot("agent1", systemd=True), daemons, packages)
 
 
+@long
+@soak
 @cgroups.disposable
 @cgroups.v2_only
-@pytest.mark.usefixtures("package_0_5_0")
-def test_the_guest_upgrades_0_5_0_and_returns_to_it_under_apparmor(packages, daemons):
+def test_the_guest_upgrades_and_rolls_back_under_apparmor(previous_package, packages, daemons):
     machine = machines.guest("agent1")
     assert machine.run("cat /sys/module/apparmor/parameters/enabled") == "Y\n", "scripts/internal/parts/rehearsal-guest enables AppArmor"
     machine.run("systemctl start apparmor")

@@ -89,9 +89,6 @@ def prepare(machine: Machine, layout: Layout, files: pathlib.Path, helpers: path
         "docker_registry": str(files),
         "network_cni_config_dir": "/etc/cni/mesos",
         "network_cni_plugins_dir": f"{cni.PLUGINS}:{helpers}",
-        "registration_backoff_factor": "50ms",
-        "executor_registration_timeout": "10mins",
-        "executor_reregistration_timeout": "15secs",
     }
 
 

@@ -1,4 +1,7 @@
-"""The packages of the suite `rehearsal`. As a program, it writes them and PostgreSQL's image to a directory, for the slow guest."""
+"""The packages of the suite `rehearsal`.
+
+As a program, it writes them and PostgreSQL's image to a directory, for the slow guest.
+"""
 
 import pathlib
 import shutil
@@ -7,46 +10,52 @@ import sys
 import tempfile
 
 from harness.cluster import REPOSITORY
-from suites.migration.support import postgres
 from harness.fleet import our_packages, their_packages
+from suites.migration.support import postgres
 
-COMMITS = {
-    "0.5.0": "ff4c47e5",
-    "0.6.0": "c37a2cac",
-    "0.7.0": "895c6889",
-    "0.8.0": "4f660c03",
-    "0.9.0": "2406f0bc",
-}
+BUILD_LAST_RELEASE = REPOSITORY / "scripts/internal/build-last-release"
 
 
-def programs_of(release: str) -> pathlib.Path:
-    command = [str(REPOSITORY / "scripts/internal/build-last-release"), COMMITS[release]]
-    return pathlib.Path(subprocess.check_output(command, text=True).strip())
+def output(*command: str | pathlib.Path) -> str:
+    return subprocess.check_output(command, cwd=REPOSITORY, text=True).strip()
 
 
-def add_release(directory: pathlib.Path, release: str) -> None:
-    """Writes RELEASE.deb, with that release's units and scripts, unless it exists."""
-    package = directory / f"{release}.deb"
-    if package.exists():
-        return
+def previous_release() -> str:
+    """Its number, which today's programs may still have too."""
+    return output("git", "show", f"{output(BUILD_LAST_RELEASE, '--commit')}:RELEASE")
 
+
+def add_previous(directory: pathlib.Path) -> None:
+    """Writes previous.deb, with the previous release's programs, units and scripts."""
+    archive = ["git", "archive", output(BUILD_LAST_RELEASE, "--commit")]
     with tempfile.TemporaryDirectory() as scratch:
         source = pathlib.Path(scratch)
-        archive = subprocess.check_output(["git", "archive", COMMITS[release]], cwd=REPOSITORY)
-        subprocess.run(["tar", "-x"], input=archive, cwd=source, check=True)
+        files = subprocess.check_output(archive, cwd=REPOSITORY)
+        subprocess.run(["tar", "-x"], input=files, cwd=source, check=True)
+
         # Its version must be lower than ours, even if RELEASE has not changed since.
-        (source / "RELEASE").write_text(f"{release}~released\n")
-        our_packages(source, source, programs_of(release))
-        shutil.move(source / "ours.deb", package)
+        (source / "RELEASE").write_text(f"{previous_release()}~released\n")
+        our_packages(source, source, pathlib.Path(output(BUILD_LAST_RELEASE)), formats="deb")
+        shutil.move(source / "ours.deb", directory / "previous.deb")
+
+
+def add_faulty(directory: pathlib.Path, name: str, script: str, fault: str) -> None:
+    """Writes NAME.deb: ours.deb, whose maintainer script `script` ends with `fault`."""
+    with tempfile.TemporaryDirectory() as scratch:
+        tree = pathlib.Path(scratch, "tree")
+        output("dpkg-deb", "--raw-extract", directory / "ours.deb", tree)
+        with (tree / "DEBIAN" / script).open("a") as file:
+            file.write(fault)
+        output("dpkg-deb", "-Znone", "--build", tree, directory / f"{name}.deb")
 
 
 def make_packages(directory: pathlib.Path) -> None:
-    """Writes ours.deb and theirs.deb."""
-    our_packages(directory)
-    their_packages(directory)
+    """Writes ours.deb, ours.tar.gz and theirs.deb."""
+    our_packages(directory, formats="deb,tar")
+    their_packages(directory, formats="deb")
 
 
 if __name__ == "__main__":
     postgres.make_files(pathlib.Path(sys.argv[1]))
     make_packages(pathlib.Path(sys.argv[1]))
-    add_release(pathlib.Path(sys.argv[1]), "0.5.0")
+    add_previous(pathlib.Path(sys.argv[1]))

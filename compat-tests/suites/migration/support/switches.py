@@ -1,6 +1,6 @@
 """Ways to replace one build with another: by hand, with packages, and with the playbook.
 
-The builds are `theirs`, `ours`, `0.5.0` and `0.6.0`.
+The builds are `theirs`, `ours`, `previous`, and ours with a planted fault. Each package is BUILD.deb.
 """
 
 import pathlib
@@ -61,8 +61,11 @@ def install(machine: Machine, package: pathlib.Path, daemon: str, master: str, f
 
 
 def assert_runs(machine: Machine, daemon: str, package: pathlib.Path) -> None:
+    """Two builds may report the same release and commit, so this compares the package's version and the program's bytes."""
     machine.run(f"""test "$(dpkg-query --show mesos)" = "$(dpkg-deb --show {package})"
-        test /proc/$(systemctl show --value --property=MainPID mesos-{daemon})/exe -ef /usr/sbin/mesos-{daemon}""")
+        running=/proc/$(systemctl show --value --property=MainPID mesos-{daemon})/exe
+        test $running -ef /usr/sbin/mesos-{daemon}
+        dpkg-deb --fsys-tarfile {package} | tar -xO .$(readlink $running) | cmp - $running""")
 
 
 class ByPackage:
@@ -110,11 +113,10 @@ class ByPlaybook:
 
     def start(self, build: str) -> None:
         package = self.packages / f"{build}.deb"
-        session = {"zk_session_timeout": "20secs"}
-        master = {"ip": self.master.address, "hostname": self.master.address, "work_dir": "/var/lib/mesos/master", "registry_store_timeout": "2mins"}
-        install(self.master, package, "master", self.zk, master | session | {"quorum": "1", "max_agent_ping_timeouts": "60"})
+        master = {"ip": self.master.address, "hostname": self.master.address, "work_dir": "/var/lib/mesos/master", "quorum": "1"}
+        install(self.master, package, "master", self.zk, master)
         for machine, flags in self.agents.items():
-            install(machine, package, "slave", self.zk, flags | session)
+            install(machine, package, "slave", self.zk, flags)
         for machine in self.agents:
             wait_registered(machine)
 

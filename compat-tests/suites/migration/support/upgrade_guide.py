@@ -1,4 +1,4 @@
-"""Upgrades a rehearsal's cluster from an earlier release, and rolls it back, as the manual says."""
+"""Upgrades a rehearsal's cluster from the previous release, and rolls it back, as the manual says."""
 
 import os
 import shutil
@@ -7,6 +7,7 @@ import subprocess
 from harness.cluster import BIN_DIR, plain_environment
 from harness.machines import Machine
 from harness.shown_output import step
+from suites.migration.support.rehearsal_files import previous_release
 from suites.migration.support.switches import ByPlaybook, assert_runs
 
 UPGRADE = "guides/upgrade.md"
@@ -64,17 +65,19 @@ class UpgradeGuide:
             self.verify()
             assert_runs(machine, daemon, self.packages / "ours.deb")
 
-    def roll_back(self, release: str) -> None:
-        series = release.rpartition(".")[0]
+    def roll_back(self) -> None:
+        check = step(UPGRADE, "all-rollback-check").script
+        series = previous_release().rpartition(".")[0]
+        assert f"--rollback-to={series} " in check, f"{UPGRADE} must name the previous release"
 
         for machine, daemon in reversed(self.daemons):
-            printed = machine.run(adapted(UPGRADE, "all-rollback-check", {"=0.9": f"={series}"}))
+            printed = machine.run(check)
             assert "It would start here" in printed, printed
             self.on_workstation(step(UPGRADE, "workstation-snapshot").script)
 
-            self.give(machine, f"{release}.deb", "earlier.deb")
+            self.give(machine, "previous.deb", "earlier.deb")
             names = {"/path/to": "/srv", "mesos-slave": f"mesos-{daemon}"}
             machine.run(adapted(UPGRADE, "all-rollback", names))
 
             self.verify()
-            assert_runs(machine, daemon, self.packages / f"{release}.deb")
+            assert_runs(machine, daemon, self.packages / "previous.deb")
