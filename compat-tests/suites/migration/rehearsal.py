@@ -31,9 +31,13 @@ INSTALLED_HELPERS = pathlib.Path("/usr/libexec/mesos")
 ANSIBLE_FAILED = 2
 _, needs_ansible = long_with(ANSIBLE)
 soak = pytest.mark.soak
-#: Clusters keep the default timers. A single agent also runs beside other suites, and in the slow guest.
-GENEROUS_TIMERS = {"executor_registration_timeout": "10mins", "executor_reregistration_timeout": "15secs"}
-#: For postinst. The servers go on writing to the moved volumes without an error, and their successors get the copies.
+#: For a single agent, which also runs in CI and in the slow guest. Clusters keep the defaults.
+GENEROUS_TIMERS = {
+    "executor_registration_timeout": "10mins",
+    "executor_reregistration_timeout": "15secs",
+}
+#: For postinst. The servers keep writing to the moved volumes without an error, and their
+#: successors get the copies.
 REPLACE_VOLUMES_BY_COPIES = f"""
 for volume in {WORK_DIR}/volumes/roles/*/*; do
   moved=$(mktemp -d /var/lib/mesos/moved-XXXXXX)/volume
@@ -43,7 +47,9 @@ for volume in {WORK_DIR}/volumes/roles/*/*; do
 done
 """
 #: For prerm. The next agent cannot reconnect to these executors, and ends their tasks.
-FORGET_EXECUTORS = f"rm -f {WORK_DIR}/meta/slaves/latest/frameworks/*/executors/*/runs/latest/pids/libprocess.pid\n"
+FORGET_EXECUTORS = f"""
+rm -f {WORK_DIR}/meta/slaves/latest/frameworks/*/executors/*/runs/latest/pids/libprocess.pid
+"""
 
 
 @pytest.fixture(scope="module")
@@ -153,7 +159,8 @@ def one_agent_by_package(machine, daemons, packages, build="ours"):
     flags = agent_hosts.prepare(machine, layout, packages, INSTALLED_HELPERS) | GENEROUS_TIMERS
     # Only the genuine agent cannot use the default, which is on /run.
     del flags["runtime_dir"]
-    from_previous(switches.ByPackage(machine, master, flags, packages), Databases(lambda: master, {machine: layout}), build)
+    databases = Databases(lambda: master, {machine: layout})
+    from_previous(switches.ByPackage(machine, master, flags, packages), databases, build)
 
 
 @pytest.mark.parametrize("name", ["root-disk", pytest.param("link", marks=[long, soak])])
@@ -161,14 +168,15 @@ def test_one_agent_is_migrated_and_rolled_back_by_hand(boot, daemons, files, nam
     programs, layout = BIN_DIR.resolve(), LAYOUTS[name]
     machine = boot("agent1", programs, systemd=False)
     master = start_master(daemons)
-    flags = agent_hosts.prepare(machine, layout, files, programs) | GENEROUS_TIMERS | {"master": master}
-    from_apache(switches.ByHand(machine, flags, programs), Databases(lambda: master, {machine: layout}))
+    flags = agent_hosts.prepare(machine, layout, files, programs) | {"master": master}
+    cluster = switches.ByHand(machine, flags | GENEROUS_TIMERS, programs)
+    from_apache(cluster, Databases(lambda: master, {machine: layout}))
 
 
 @long
 def test_a_planted_loss_of_rows_fails_the_rehearsal(previous_package, packages, boot, daemons):
     rehearsal_files.add_faulty(packages, "loses-rows", "postinst", REPLACE_VOLUMES_BY_COPIES)
-    with pytest.raises(AssertionError, match=r"agent1-command0-run1 has \d+ of \d+ acknowledged rows"):
+    with pytest.raises(AssertionError, match=r"command0-run1 has \d+ of \d+ acknowledged rows"):
         one_agent_by_package(boot("agent1", systemd=True), daemons, packages, "loses-rows")
 
 
@@ -180,7 +188,7 @@ def test_a_secured_cluster_migrates_from_apache_and_rolls_back(fleet):
 
 @needs_ansible
 @long
-def test_a_secured_cluster_upgrades_and_rolls_back_by_the_manual_and_by_the_playbook(previous_package, fleet):
+def test_a_secured_cluster_upgrades_and_rolls_back_by_manual_and_playbook(previous_package, fleet):
     cluster, databases = fleet(["root-disk"], secured=True)
     guide = UpgradeGuide(cluster)
     with contextlib.closing(databases):

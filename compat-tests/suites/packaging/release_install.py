@@ -1,6 +1,7 @@
 """The output of `scripts/release`, installed as users do: with apt on Debian 11, 12 and 13 under systemd, with pip, and with Docker.
 
-COMPAT_RELEASE_DIR is the absolute path of a release to test. Without it, the checkout must be clean, and is built unoptimized."""
+COMPAT_RELEASE_DIR is the absolute path of a release to test. Without it, HEAD is built unoptimized.
+`scripts/internal/prepare-packages` does the building in advance."""
 
 import contextlib
 import functools
@@ -25,16 +26,21 @@ from harness.sim_agent import ENDED
 from harness.tasks import command_task
 from harness.waiting import eventually
 from harness.zookeeper import ZooKeeper
+from suites.packaging.support import release_files
+from suites.packaging.support.release_files import CODENAMES, OLDEST
 from suites.packaging.support.signing_keys import KEYRING, assert_checksums_are_signed_and_complete, make_key
 
 pytestmark = [long, pytest.mark.ours_only("the release is ours"),
               privileges.needs(privileges.MOUNTS)]
-CODENAMES = {"11": "bullseye", "12": "bookworm", "13": "trixie"}
 INSTALL_PAGE = "docs/guides/install.md"
 DISK = {"persistence": {"id": "rows"}, "volume": {"container_path": "data", "mode": "RW"}}
 VOLUME = messages.scalar("disk", 16, role="dev", allocation_info={"role": "dev"}, disk=DISK)
 ROWS = "var/lib/mesos/volumes/roles/dev/rows/table"
 WRITE_ROWS = "row=0; until [ -e data/stop ]; do echo $$ $row >>data/table || exit; row=$((row + 1)); sleep 0.2; done"
+UPGRADED_SYSTEMS = [
+    pytest.param(number, id=f"debian{number}", marks=[pytest.mark.soak] if number == OLDEST else [])
+    for number in CODENAMES
+]
 
 
 def output(*command, **options):
@@ -63,21 +69,15 @@ def native_deb(directory):
 
 @pytest.fixture(scope="module", autouse=True)
 def tools():
-    output(REPOSITORY / "scripts/install-release-dependencies")
+    release_files.install_tools()
 
 
 @pytest.fixture(scope="module")
-def release(tmp_path_factory):
+def release():
     if given := os.environ.get("COMPAT_RELEASE_DIR"):
         assert os.path.isabs(given) and os.path.isfile(f"{given}/SHA256SUMS"), "COMPAT_RELEASE_DIR is not the absolute path of a release"
-        yield pathlib.Path(given).resolve()
-        return
-    directory = tmp_path_factory.mktemp("release")
-    key = make_key(directory / "key", "rsa4096")
-    command = [REPOSITORY / "scripts/release", f"--key={key.secret}", "--profile=dev", directory / "out"]
-    output(*command, env={"PACKAGE_COMPRESSION": "none"} | os.environ)
-    yield directory / "out"
-    shutil.rmtree(directory)
+        return pathlib.Path(given).resolve()
+    return release_files.trial_release()
 
 
 @pytest.fixture(scope="module")
@@ -86,16 +86,13 @@ def build(release):
 
 
 @pytest.fixture(scope="module")
-def earlier_package():
-    return pathlib.Path(output(REPOSITORY / "scripts/packaging/earlier-package", last_release()))
+def earlier_package(system):
+    return release_files.earlier_package(pathlib.Path(system))
 
 
 @pytest.fixture(scope="module", params=CODENAMES, ids=lambda number: f"debian{number}")
 def system(request):
-    codename = CODENAMES[request.param]
-    directory = output(REPOSITORY / "scripts/packaging/base-system", codename, "systemd,dbus,iproute2", codename)
-    assert pathlib.Path(directory, "etc/debian_version").read_text().startswith(f"{request.param}.")
-    return directory
+    return str(release_files.debian(request.param))
 
 
 @pytest.fixture
@@ -207,7 +204,9 @@ def assert_keeps_writing(machine, pid):
 
 def remove_and_purge(machine):
     listed = [path for path in machine.run("dpkg --listfiles mesos").splitlines() if not (machine.root / path[1:]).is_dir()]
-    settings = machine.run("dpkg-query --show --showformat='${Conffiles}' mesos").split()[::2]
+    # A setting that only the previous release has shipped has a third column, "obsolete".
+    conffiles = machine.run("dpkg-query --show --showformat='${Conffiles}' mesos")
+    settings = [line.split()[0] for line in conffiles.splitlines()]
 
     def remaining():
         return {path for path in listed if os.path.lexists(machine.root / path[1:])}
@@ -221,6 +220,7 @@ def remove_and_purge(machine):
     machine.run("test -s /etc/mesos-agent/attributes/rack; test -s /var/log/mesos/mesos-agent.INFO")
 
 
+@pytest.mark.parametrize("system", UPGRADED_SYSTEMS, indirect=True)
 def test_a_task_survives_an_upgrade_and_its_data_survives_a_purge(
     release, build, earlier_package, debian, zookeeper
 ):
@@ -238,6 +238,7 @@ def test_a_task_survives_an_upgrade_and_its_data_survives_a_purge(
     batch.scheduler.close()
 
     install(debian, release / "apt")
+    assert debian.run("dpkg-query --show mesos").split() == ["mesos", f"1:{build['version']}"]
     for commit in running_commits(debian):
         assert commit.startswith(last_release()), "the package must not restart the daemons"
     assert_keeps_writing(debian, pid)

@@ -61,7 +61,7 @@ def install(machine: Machine, package: pathlib.Path, daemon: str, master: str, f
 
 
 def assert_runs(machine: Machine, daemon: str, package: pathlib.Path) -> None:
-    """Two builds may report the same release and commit, so this compares the package's version and the program's bytes."""
+    """Two builds may report the same release and commit, so this also compares the programs."""
     machine.run(f"""test "$(dpkg-query --show mesos)" = "$(dpkg-deb --show {package})"
         running=/proc/$(systemctl show --value --property=MainPID mesos-{daemon})/exe
         test $running -ef /usr/sbin/mesos-{daemon}
