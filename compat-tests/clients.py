@@ -11,7 +11,8 @@ import sys
 import zipfile
 
 HERE = pathlib.Path(__file__).resolve().parent
-CACHE = HERE.parent / ".cache"
+# Resolved, because a virtual environment keeps its path, and clones may share it by a link.
+CACHE = (HERE.parent / ".cache").resolve()
 RELEASES = ["1.8.1", "1.10.0"]
 
 

@@ -13,7 +13,7 @@ PLUGINS = pathlib.Path("/usr/lib/cni")
 
 def why_not() -> str | None:
     missing = [name for name in ("ip", "iptables") if not shutil.which(name)] + [name for name in ("bridge", "ptp") if not (PLUGINS / name).exists()]
-    return f"not installed: {', '.join(missing)} (scripts/test --all --set-up)" if missing else why_no_cgroups()
+    return f"not installed: {', '.join(missing)} (scripts/test --ci installs it)" if missing else why_no_cgroups()
 
 
 def ip(*arguments: Any) -> str:

@@ -12,7 +12,7 @@ IS_SOAK = bool(os.environ.get("COMPAT_SOAK"))
 NOT_SOAK = "soak: set COMPAT_SOAK=1, or use --tier=soak"
 
 long = pytest.mark.long
-current_system = pytest.mark.skipif(not os.environ.get("COMPAT_CURRENT_SYSTEM"), reason="COMPAT_CURRENT_SYSTEM: scripts/test --long sets it")
+current_system = pytest.mark.skipif(not os.environ.get("COMPAT_CURRENT_SYSTEM"), reason="COMPAT_CURRENT_SYSTEM: scripts/test --soak sets it")
 
 
 def long_with(client: pathlib.Path) -> list[pytest.MarkDecorator]:

@@ -26,9 +26,9 @@ SESSION = "10secs"
 def missing():
     """Why there can be no server here, if so."""
     if not shutil.which("java"):
-        return "SKIPPED: no java here (scripts/test --all --set-up)"
+        return "SKIPPED: no java here (scripts/test --ci installs it)"
     if not JAR.exists():
-        return f"SKIPPED: {JAR} absent: install the package zookeeper (scripts/test --all --set-up)"
+        return f"SKIPPED: {JAR} absent: install the package zookeeper (scripts/test --ci installs it)"
     return None
 
 

@@ -14,7 +14,7 @@ def for_users(reason: str) -> str:
     not_downloaded = "run without --no-download and --read-only" if "COMPAT_NO_DOWNLOAD" in os.environ else "see the first lines of the run"
     replacements = {
         r"(compat-tests/clients\.py says why|oracle/mesos_go\.py .*)$": not_downloaded,
-        r"^(?:needs )?(COMPAT_\w+): scripts/test --long sets it$": r"\1 is not set",
+        r"^(?:needs )?(COMPAT_\w+): scripts/test --\w+ sets it$": r"\1 is not set",
         r".*: cargo build -p libmesos$": "needs libmesos.so, which is not part of this target",
         # Any other pointer is a remark in parentheses, or the last clause.
         rf" \((?:see )?{PATH}(?: --[\w-]+)*\)": "",

@@ -118,7 +118,7 @@ def test_a_replaced_work_directory_gets_no_write_for_a_reported_end(start, tmp_p
 
 @long
 @pytest.mark.skipif(
-    not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --long sets it"
+    not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --release sets it"
 )
 @pytest.mark.parametrize("is_written", [True, False], ids=["after the writes", "before the writes"])
 def test_the_last_release_takes_over_after_a_hang(start, is_written):

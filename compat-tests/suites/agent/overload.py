@@ -1,4 +1,4 @@
-"""Too much of anything costs the launch or request that asked for it. With COMPAT_FULL_SIZE=1 in the numbers of scripts/test --long."""
+"""Too much of anything costs the launch or request that asked for it. With COMPAT_FULL_SIZE=1 in the numbers of scripts/test --soak."""
 
 import contextlib
 import os

@@ -8,7 +8,7 @@ from harness import http, secured
 from harness.updates import run, start
 
 pytestmark = pytest.mark.skipif(not secured.ENABLED,
-                                reason="COMPAT_SECURED: scripts/test --long sets it")
+                                reason="COMPAT_SECURED: scripts/test --soak sets it")
 
 
 @pytest.fixture

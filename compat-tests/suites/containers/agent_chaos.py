@@ -34,7 +34,7 @@ def test_a_restart_in_each_phase_harms_no_task_and_leaves_nothing():
     play(Settings(seed="803", restarts=4, bystanders=8, holds_per_round=8, reregistration_seconds=8))
 
 
-@pytest.mark.skipif(not RESTARTS, reason="COMPAT_CHAOS_RESTARTS is not set: scripts/test --long sets it")
+@pytest.mark.skipif(not RESTARTS, reason="COMPAT_CHAOS_RESTARTS is not set: scripts/test --soak sets it")
 def test_many_random_restarts_harm_no_task_and_leave_nothing():
     bystanders = int(os.environ.get("COMPAT_CHAOS_BYSTANDERS", 50))
     holds = os.environ.get("COMPAT_CHAOS_HOLDS", ",".join(HOLDS)).split(",")

@@ -1,6 +1,6 @@
 """The agent's live heap does not grow with the number of tasks that it has run.
 
-scripts/test --long sets COMPAT_HEAP_TASKS to 20,000. A short run finds only large leaks.
+scripts/test --soak sets COMPAT_HEAP_TASKS to 20,000. A short run finds only large leaks.
 """
 
 import os

@@ -225,7 +225,7 @@ def test_containers_of_an_earlier_agent_get_the_same_weights_and_limits_as_new_o
 
 
 @long
-@pytest.mark.skipif(not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --long sets it")
+@pytest.mark.skipif(not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --release sets it")
 @pytest.mark.ours_only("both builds are ours")
 def test_containers_of_the_last_release_survive_the_upgrade_and_get_their_oom_reason():
     with guarded.started("linux", checkpoint=True, **FLAGS | {"isolation": FLAGS["isolation"] + ",docker/runtime"}) as site:

@@ -13,7 +13,7 @@ from harness.waiting import NotReady, eventually
 from harness.zookeeper import ElectedMaster
 from suites.frameworks.support import crowd
 
-#: How long they work; scripts/test --long wants more.
+#: How long they work; scripts/test --soak wants more.
 SECONDS = int(os.environ.get("COMPAT_CROWD_SECONDS", "15"))
 BETWEEN = 15  # seconds from one dead leader to the next
 PATH = "/mesos"

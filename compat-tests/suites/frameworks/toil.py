@@ -17,7 +17,7 @@ pytestmark = [
 #: Toil's executor wants the agent at the root of a genuine cluster's one listener.
 DELEGATE = "slave(1)"
 CLUSTERS = ["genuine", "ours"]
-#: Jobs beside the first and the last (scripts/test --long wants more); each is a Python program that takes a second or two of a processor.
+#: Jobs beside the first and the last (scripts/test --soak wants more); each is a Python program that takes a second or two of a processor.
 JOBS = int(os.environ.get("COMPAT_TOIL_JOBS", "4"))
 
 

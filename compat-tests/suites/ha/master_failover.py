@@ -18,7 +18,7 @@ pytestmark = [
     pytest.mark.needs("mesos-executor", "mesos-containerizer", "mesos-fetcher"),
 ]
 
-#: How often the leader dies; scripts/test --long has it die 50 times.
+#: How often the leader dies; scripts/test --soak has it die 50 times.
 ROUNDS = int(os.environ.get("COMPAT_FAILOVERS", "5"))
 
 #: By target: whose masters and agents there are at first, where the registry is, and whether who dies comes back as the other

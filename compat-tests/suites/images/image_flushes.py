@@ -145,7 +145,7 @@ def test_a_half_flushed_image_is_completed_after_a_power_cut(site, registry, sto
 @pytest.mark.parametrize("other", ["upstream", pytest.param("released", marks=long)])
 def test_a_task_that_started_unflushed_survives_a_rollback_a_prune_and_an_upgrade(machine, site, registry, store, other, moment):
     if other == "released" and not RELEASED.exists():
-        pytest.skip("COMPAT_RELEASED is not set: scripts/test --long sets it")
+        pytest.skip("COMPAT_RELEASED is not set: scripts/test --release sets it")
 
     def switch_to(build):
         machine.replace(build)

@@ -225,7 +225,7 @@ def test_layers_are_checked_after_a_restart(registry, tmp_path, by):
 @pytest.mark.parametrize("other", ["upstream", "released"])
 def test_other_releases_use_our_store_and_we_use_theirs(registry, tmp_path, monkeypatch, other):
     if other == "released" and "COMPAT_RELEASED" not in os.environ:
-        pytest.skip("COMPAT_RELEASED is not set: scripts/test --long sets it")
+        pytest.skip("COMPAT_RELEASED is not set: scripts/test --release sets it")
     flags = FLAGS | {"docker_store_dir": tmp_path, "docker_registry": f"http://{registry.address}"}
     ours, theirs = publish(registry, "ours", unique("ours")), publish(registry, "theirs", unique("theirs"))
     with linux_agent(None, **flags) as site:

@@ -97,7 +97,7 @@ def test_the_quick_check_names_a_commit_that_does_not_exist():
         ("security advisories of dependencies: RustSec's database cannot be fetched", 0),
         ("mounting is not allowed here", 1),
         ("the guest with cgroups v2 needs root", 1),
-        ("the guest with cgroups v2 needs cpio (scripts/test --all --set-up)", 1),
+        ("the guest with cgroups v2 needs cpio (scripts/test --ci installs it)", 1),
     ],
 )
 def test_ci_tolerates_only_the_listed_skips_of_other_steps(tmp_path, reason, status):

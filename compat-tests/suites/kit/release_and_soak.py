@@ -199,7 +199,7 @@ def can_run(job, case):
         case["suite"] in job.suites
         and case["tier"] in job.tier
         and "--target=upstream" not in job.command
-        and all(name in f"{settings} COMPAT_RELEASED" for name in case["variables"])
+        and all(name in settings for name in case["variables"])
         and (is_guest or not case["needs_guest"])
     )
 

@@ -21,7 +21,7 @@ ENVIRONMENT = {"LIBPROCESS_METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT": "1000/1secs"}
 RECONCILIATIONS = ["v1 reconciliation", "v0 reconciliation", "slow reconciliation"]
 ADAPTIVE = pytest.param({"offer_policy": "adaptive"}, marks=pytest.mark.ours_only("Apache Mesos has one offer policy"))
 
-long_form = pytest.mark.skipif(not PLAN.long, reason="needs COMPAT_LOAD_SECONDS: scripts/test --long sets it")
+long_form = pytest.mark.skipif(not PLAN.long, reason="needs COMPAT_LOAD_SECONDS: scripts/test --soak sets it")
 
 
 def leads(master):

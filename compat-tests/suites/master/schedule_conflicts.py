@@ -160,7 +160,7 @@ def test_without_versions_the_command_works_and_blames_no_acl_for_a_conflict(own
 @pytest.mark.needs("mesos")
 def test_the_command_works_with_the_last_release(daemons, tmp_path, monkeypatch):
     if "COMPAT_RELEASED" not in os.environ:
-        pytest.skip("COMPAT_RELEASED is not set: scripts/test --long sets it")
+        pytest.skip("COMPAT_RELEASED is not set: scripts/test --release sets it")
     program = pathlib.Path(os.environ["COMPAT_RELEASED"], "mesos-master")
     monkeypatch.setattr(OurMaster, "program", program)
     check_commands_without_versions(daemons(OurMaster()).start(), tmp_path)

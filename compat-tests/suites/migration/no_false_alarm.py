@@ -1,6 +1,6 @@
 """Neither the gate nor doctor raises an alarm during deployments, scaling, failing jobs, a full cluster and a change of leader.
 
-COMPAT_ORDINARY_SECONDS with COMPAT_LONG=1 stretches the run, as scripts/test --long does."""
+COMPAT_ORDINARY_SECONDS with COMPAT_LONG=1 stretches the run, as scripts/test --soak does."""
 
 import collections
 import contextlib

@@ -260,7 +260,7 @@ def test_one_packaged_agent_upgrades_and_rolls_back(previous_package, packages, 
 @cgroups.v2_only
 def test_the_guest_upgrades_and_rolls_back_under_apparmor(previous_package, packages, daemons):
     machine = machines.guest("agent1")
-    assert machine.run("cat /sys/module/apparmor/parameters/enabled") == "Y\n", "scripts/internal/parts/rehearsal-guest enables AppArmor"
+    assert machine.run("cat /sys/module/apparmor/parameters/enabled") == "Y\n", "scripts/internal/guest/rehearsal enables AppArmor"
     machine.run("systemctl start apparmor")
     try:
         one_agent_by_package(machine, daemons, packages)

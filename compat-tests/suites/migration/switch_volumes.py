@@ -35,7 +35,7 @@ DEFAULTS = {
     "executor_reregistration_timeout": "15secs",
 }
 LAST_RELEASE = pytest.mark.skipif(
-    not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --long sets it"
+    not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --release sets it"
 )
 DRIVER = {"type": "DOCKER_VOLUME", "docker_volume": {"driver": "rexray", "name": "pg"}}
 CAPABILITY = {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}

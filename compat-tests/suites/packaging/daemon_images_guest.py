@@ -33,7 +33,7 @@ PATIENT |= {"grace_period_seconds": 120, "consecutive_failures": 1}
 @pytest.fixture(scope="module")
 def machine():
     """It runs the recipe, whose agent has only the Docker containerizer."""
-    assert FILES, "scripts/internal/parts/images-guest runs this suite"
+    assert FILES, "scripts/internal/guest/images runs this suite"
     guest = machines.guest("agent1")
     assert guest.run("cat /sys/module/apparmor/parameters/enabled") == "Y\n"
 

@@ -38,7 +38,7 @@ pytestmark = [
 
 PATIENT = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": 100}
 NEEDS_RELEASE = pytest.mark.skipif(
-    not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --long sets it"
+    not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --release sets it"
 )
 
 

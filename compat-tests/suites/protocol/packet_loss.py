@@ -158,7 +158,7 @@ def test_a_link_continues_from_another_source_address(start):
 
 
 @long
-@pytest.mark.skipif(not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --long sets it")
+@pytest.mark.skipif(not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --release sets it")
 @pytest.mark.parametrize("released", ["master", "agent"])
 def test_connections_to_and_from_the_last_release_are_replaced(start, released):
     cluster = start(released=released, **PATIENT)

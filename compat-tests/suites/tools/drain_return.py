@@ -170,7 +170,7 @@ def test_under_apaches_master_the_command_says_what_it_could_not_check(site):
 
 @long
 @pytest.mark.skipif(
-    not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --long sets it"
+    not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --release sets it"
 )
 def test_a_master_of_the_last_release_confirms_the_disks(site):
     master = OurMaster()

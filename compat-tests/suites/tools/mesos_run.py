@@ -179,6 +179,7 @@ def test_a_slow_pull_is_reported_and_the_images_own_command_runs(tmp_path):
             assert process.wait(60) == 143
 
 
+@pytest.mark.extra
 @pytest.mark.ours_only("Apache agents set no HOME")
 @pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))
 def test_latest_is_pulled_again_and_the_images_settings_are_used_or_named(tmp_path):

@@ -333,7 +333,7 @@ def test_an_update_and_its_failure_outlast_sigkill_and_failovers(target, daemons
 @long
 def test_the_last_release_and_this_one_take_over_each_others_services(cluster_with):
     if not RELEASED.exists():
-        pytest.skip("COMPAT_RELEASED is not set: scripts/test --long sets it")
+        pytest.skip("COMPAT_RELEASED is not set: scripts/test --release sets it")
     service, _ = cluster_with(2)
     ours = service.mesos.environment
     released = ours | {"PATH": f"{RELEASED}:{ours['PATH']}"}

@@ -215,7 +215,7 @@ def test_jobs_are_listed_with_times_and_a_missing_one_is_explained(mesos):
 @pytest.mark.open_cluster("it names a principal of its own")
 def test_a_command_line_of_the_last_release_keeps_its_replica(cluster, tmp_path):
     if not (RELEASED / "mesos").exists():
-        pytest.skip("COMPAT_RELEASED is not set: scripts/test --long sets it")
+        pytest.skip("COMPAT_RELEASED is not set: scripts/test --release sets it")
     mesos = Mesos(tmp_path, cluster.master.address)
     (tmp_path / "secret").write_text("unused")
     words = (

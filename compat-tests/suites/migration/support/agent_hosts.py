@@ -118,7 +118,7 @@ def traces(machine: Machine) -> dict[str, list[str]]:
 
 
 def hidden_data_warnings(machine: Machine) -> list[str]:
-    return [line for line in machine.run(READ_LOG).splitlines() if "hidden-volumes.md" in line]
+    return [line for line in machine.run(READ_LOG).splitlines() if "diverted writes" in line]
 
 
 def logs(machine: Machine) -> str:
