@@ -277,7 +277,6 @@ def restart_with_3_busy_tasks(site, cgroups_root, http, tasks, restarts, **flags
     site.assert_survived(idle + busy)
 
 
-@pytest.mark.timed
 @long
 @pytest.mark.soak
 @pytest.mark.timed
