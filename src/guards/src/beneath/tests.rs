@@ -5,7 +5,7 @@ use super::*;
 
 /// `inside` is a task's; `outside` has one file, `a`.
 struct Scratch {
-    _root: tempfile::TempDir,
+    root: tempfile::TempDir,
     inside: PathBuf,
     outside: PathBuf,
     held: Held,
@@ -20,7 +20,7 @@ impl Scratch {
         std::fs::write(outside.join("a"), "private").unwrap();
         Scratch {
             held: Held::trusted(&inside).unwrap(),
-            _root: root,
+            root,
             inside,
             outside,
         }
@@ -32,7 +32,7 @@ impl Scratch {
 
     fn outside_is_untouched(&self) -> bool {
         let count = |path| std::fs::read_dir(path).unwrap().count();
-        (count(&self.root), count(&self.outside)) == (2, 1)
+        (count(self.root.path()), count(&self.outside)) == (2, 1)
             && std::fs::read(self.outside.join("a")).unwrap() == b"private"
     }
 }

@@ -7,14 +7,14 @@ use super::*;
 
 /// A work directory, and a disk that can take its place.
 struct Machine {
-    root: PathBuf,
+    root: tempfile::TempDir,
     work: String,
 }
 
 impl Machine {
-    fn new(name: &str) -> Machine {
-        let root = PathBuf::from(writer(name).work_dir);
-        let work = root.join("work").to_str().unwrap().to_owned();
+    fn new() -> Machine {
+        let root = tempfile::tempdir().unwrap();
+        let work = root.path().join("work").to_str().unwrap().to_owned();
         fs::create_dir(&work).unwrap();
         Machine { root, work }
     }
@@ -44,18 +44,20 @@ impl Machine {
 
     fn copy_to_disk(&self) {
         let mut copy = Command::new("cp");
-        copy.arg("-a").arg(&self.work).arg(self.root.join("disk"));
+        copy.arg("-a")
+            .arg(&self.work)
+            .arg(self.root.path().join("disk"));
         assert!(copy.status().unwrap().success());
     }
 
     fn unmount(&self) {
-        fs::rename(&self.work, self.root.join("disk")).unwrap();
+        fs::rename(&self.work, self.root.path().join("disk")).unwrap();
         fs::create_dir(&self.work).unwrap();
     }
 
     fn mount(&self) {
         fs::remove_dir_all(&self.work).unwrap();
-        fs::rename(self.root.join("disk"), &self.work).unwrap();
+        fs::rename(self.root.path().join("disk"), &self.work).unwrap();
     }
 
     fn files(&self) -> ResourceFiles {
@@ -79,12 +81,6 @@ impl Machine {
     }
 }
 
-impl Drop for Machine {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.root);
-    }
-}
-
 fn register(agent: &Writer, id: &str) -> Result<(), WriteError> {
     let slave = SlaveId::new(id);
     let info = Box::new(mesos::SlaveInfo {
@@ -104,7 +100,7 @@ fn store(agent: &Writer, volumes: &[&str]) -> Result<(), WriteError> {
 
 #[test]
 fn a_disk_that_is_mounted_after_the_registration_is_left_alone_until_it_goes() {
-    let machine = Machine::new("late");
+    let machine = Machine::new();
     machine.start_as("first", &["rows"]);
     machine.unmount();
     let agent = machine.start_as("late", &[]);
@@ -118,7 +114,7 @@ fn a_disk_that_is_mounted_after_the_registration_is_left_alone_until_it_goes() {
 
 #[test]
 fn a_disk_that_is_mounted_before_the_registration_is_left_alone() {
-    let machine = Machine::new("unregistered");
+    let machine = Machine::new();
     machine.start_as("first", &["rows"]);
     machine.unmount();
     let agent = machine.start();
@@ -129,7 +125,7 @@ fn a_disk_that_is_mounted_before_the_registration_is_left_alone() {
 
 #[test]
 fn a_disk_with_the_id_that_the_agent_has_given_up_is_left_alone() {
-    let machine = Machine::new("given-up");
+    let machine = Machine::new();
     machine.start_as("first", &["rows"]);
     machine.copy_to_disk();
     let agent = machine.start();
@@ -141,7 +137,7 @@ fn a_disk_with_the_id_that_the_agent_has_given_up_is_left_alone() {
 
 #[test]
 fn a_disk_without_the_link_to_its_id_is_left_alone() {
-    let machine = Machine::new("unlinked");
+    let machine = Machine::new();
     let first = machine.start_as("first", &["rows"]);
     fs::remove_file(paths::latest_slave(&first.meta)).unwrap();
     machine.unmount();
@@ -153,7 +149,7 @@ fn a_disk_without_the_link_to_its_id_is_left_alone() {
 
 #[test]
 fn an_operator_can_remove_the_link_before_or_after_the_agent_stops() {
-    let machine = Machine::new("new-id");
+    let machine = Machine::new();
     let first = machine.start_as("first", &["rows"]);
     fs::remove_file(paths::latest_slave(&first.meta)).unwrap();
     store(&first, &["rows", "more"]).unwrap();
@@ -166,7 +162,7 @@ fn an_operator_can_remove_the_link_before_or_after_the_agent_stops() {
 
 #[test]
 fn an_agent_goes_on_in_a_copy_or_an_empty_directory() {
-    let machine = Machine::new("copied");
+    let machine = Machine::new();
     let agent = machine.start_as("first", &["rows", "old"]);
     machine.copy_to_disk();
     machine.mount();
@@ -188,7 +184,7 @@ fn with_a_newer_checkpoint(machine: &Machine) -> Writer {
 
 #[test]
 fn a_volume_that_only_the_checkpoint_lists_keeps_its_files() {
-    let machine = Machine::new("unknown");
+    let machine = Machine::new();
     let agent = with_a_newer_checkpoint(&machine);
 
     store(&agent, &["kept", "new"]).unwrap();
@@ -201,7 +197,7 @@ fn a_volume_that_only_the_checkpoint_lists_keeps_its_files() {
 
 #[test]
 fn the_recovery_from_a_crash_deletes_only_what_was_destroyed() {
-    let machine = Machine::new("crash");
+    let machine = Machine::new();
     let agent = with_a_newer_checkpoint(&machine);
 
     // The write stops after its first phase, since it cannot create the new volume.
@@ -216,7 +212,7 @@ fn the_recovery_from_a_crash_deletes_only_what_was_destroyed() {
 
 #[test]
 fn a_destroyed_volume_is_deleted_although_the_checkpoint_lacks_it() {
-    let machine = Machine::new("unlisted");
+    let machine = Machine::new();
     let agent = machine.start_as("first", &["rows"]);
     fs::remove_file(machine.files().state).unwrap();
 
@@ -226,7 +222,7 @@ fn a_destroyed_volume_is_deleted_although_the_checkpoint_lacks_it() {
 
 #[test]
 fn a_later_agent_retries_a_failed_deletion() {
-    let machine = Machine::new("retried");
+    let machine = Machine::new();
     let first = machine.start_as("first", &["stuck"]);
     // Not even root can remove a file as a directory.
     fs::remove_dir_all(machine.volume("stuck")).unwrap();
