@@ -101,8 +101,8 @@ impl Fixture {
         Fixture(root, Arc::new(layers))
     }
 
-    async fn damaged_after_a_check(name: &str) -> Fixture {
-        let store = Fixture::new(name);
+    async fn damaged_after_a_check() -> Fixture {
+        let store = Fixture::new();
         assert!(store.is_used_in(0).await);
         fs::remove_file(store.0.path().join("layers/a/json")).unwrap();
         store
@@ -121,7 +121,7 @@ impl Fixture {
 
 #[tokio::test]
 async fn a_check_is_valid_for_a_minute_where_cleaners_work() {
-    let store = Fixture::damaged_after_a_check("minute").await;
+    let store = Fixture::damaged_after_a_check().await;
     assert!(store.is_used_in(0).await);
     assert!(!store.is_used_in(61).await);
     assert_eq!(max_age("/var/cache/mesos".as_ref()).as_secs(), 7200);
@@ -129,7 +129,7 @@ async fn a_check_is_valid_for_a_minute_where_cleaners_work() {
 
 #[tokio::test]
 async fn a_launch_renews_an_aging_check_without_waiting_for_it() {
-    let store = Fixture::damaged_after_a_check("aging").await;
+    let store = Fixture::damaged_after_a_check().await;
     assert!(store.is_used_in(31).await);
     tokio::task::yield_now().await;
     assert!(!store.is_used_in(0).await);
@@ -137,7 +137,7 @@ async fn a_launch_renews_an_aging_check_without_waiting_for_it() {
 
 #[tokio::test]
 async fn a_suspected_layer_is_checked_again() {
-    let store = Fixture::damaged_after_a_check("suspected").await;
+    let store = Fixture::damaged_after_a_check().await;
     store.1.suspect("a");
     assert!(!store.is_used_in(0).await);
 }
@@ -145,7 +145,7 @@ async fn a_suspected_layer_is_checked_again() {
 #[tokio::test]
 async fn a_check_that_began_after_a_launch_serves_it_despite_later_failures() {
     let arrived = Instant::now();
-    let store = Fixture::damaged_after_a_check("waiting").await;
+    let store = Fixture::damaged_after_a_check().await;
     store.1.suspect("a");
     assert_eq!(
         store.1.find_damaged(&["a".to_owned()], arrived).await,

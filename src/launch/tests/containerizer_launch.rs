@@ -67,8 +67,8 @@ fn the_wait_status_of_the_command_is_written_down_and_the_launcher_succeeds() {
 
 #[test]
 fn a_command_that_cannot_start_has_the_status_that_frameworks_know() {
-    for (name, value) in [("missing", "/no/such"), ("directory", "/tmp"), ("plain", "/etc/passwd")] {
-        let directory = Directory::new(name);
+    for value in ["/no/such", "/tmp", "/etc/passwd"] {
+        let directory = Directory::new();
         let info = format!(r#"{{"command":{{"shell":false,"value":"{value}","arguments":["x"]}}}}"#);
         let (output, status) = run(&info, &directory);
         assert!(text(&output.stderr).contains(&format!("Failed to execute '{value}': ")), "{output:?}");

@@ -111,7 +111,7 @@ fn work(path: &Path) -> (Option<u64>, Option<String>) {
 
 #[test]
 fn what_was_acknowledged_survives_a_failing_disk_and_a_power_cut_at_any_change() {
-    let directory = Directory::new();
+    let directory = tempfile::tempdir().unwrap();
     let mut state = 99u64;
     let mut random = |limit: usize| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -119,7 +119,7 @@ fn what_was_acknowledged_survives_a_failing_disk_and_a_power_cut_at_any_change()
     };
     let (mut broken_at, mut most) = (1, 0);
     loop {
-        let path = directory.0.join(format!("log-{broken_at}"));
+        let path = directory.path().join(format!("log-{broken_at}"));
         DISK.set(Some(Disk { broken_at, ..Disk::default() }));
         let (acknowledged, error) = work(&path);
         let disk = DISK.take().expect("the disk");
@@ -130,7 +130,7 @@ fn what_was_acknowledged_survives_a_failing_disk_and_a_power_cut_at_any_change()
         let whole: BTreeMap<_, _> = disk.files.iter().map(|(path, file)| (path.clone(), file.bytes.clone())).collect();
         let named = |(path, bytes): (PathBuf, Vec<u8>)| (path.file_name().expect("a name").to_string_lossy().into_owned(), bytes);
         for remains in [whole.into_iter().map(named).collect(), disk.remains(&mut random), disk.remains(&mut random)] {
-            let copy = directory.0.join("copy");
+            let copy = directory.path().join("copy");
             lay(&copy, &remains);
             let (log, restored) = open(&copy).unwrap_or_else(|error| panic!("change {broken_at}: {error}"));
             let replica = replica(restored);
