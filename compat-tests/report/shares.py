@@ -33,7 +33,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def ordered(suites: list[str]) -> list[str]:
     """The longest first; those that wait for each other before all."""
-    known = json.loads(SECONDS.read_text()) if SECONDS.exists() else {}
+    # Only the short forms are timed, so a long run keeps the order in which its suites are named.
+    has_times = SECONDS.exists() and not os.environ.get("COMPAT_LONG")
+    known = json.loads(SECONDS.read_text()) if has_times else {}
     return sorted(suites, key=lambda suite: (suite not in ALONE, -known.get(suite, UNKNOWN)))
 
 

@@ -35,6 +35,8 @@ while IFS=: read -r _ name path; do case ,$name, in
   *,cpu,*) cd /sys/fs/cgroup/cpu; cd .$path 2>/dev/null; cat cpu.cfs_quota_us cpu.cfs_period_us ;;
 esac; done </proc/self/cgroup; true"""
 RELEASED = pathlib.Path(os.environ.get("COMPAT_RELEASED", "/nowhere"))
+BUILDS = [pytest.param(BIN_DIR, id="this build")]
+BUILDS += [pytest.param(RELEASED, id="released", marks=long)] * RELEASED.exists()
 
 
 @pytest.fixture(scope="module")
@@ -201,7 +203,7 @@ def launch_standalone(node):
 
 
 @v2_only
-@pytest.mark.parametrize("first", [BIN_DIR] + [pytest.param(RELEASED, marks=long)] * RELEASED.exists(), ids=["this build"] + ["released"] * RELEASED.exists())
+@pytest.mark.parametrize("first", BUILDS)
 def test_containers_of_an_earlier_agent_get_the_same_weights_and_limits_as_new_ones(first):
     with linux_agent(**FLAGS) as node:
         if first != BIN_DIR:

@@ -24,6 +24,8 @@ pytestmark = [
 ]
 DROP_INS = pathlib.Path("/run/systemd/system")
 RELEASED = pathlib.Path(os.environ.get("COMPAT_RELEASED", "/nowhere"))
+BUILDS = [pytest.param(BIN_DIR, id="this build")]
+BUILDS += [pytest.param(RELEASED, id="released", marks=long)] * RELEASED.exists()
 
 
 @pytest.fixture(params=["cgroupfs", pytest.param("systemd", marks=disposable)])
@@ -70,7 +72,7 @@ def limits(name):
     return [read(file) for file in ("cpu.shares", "cpu.cfs_quota_us", "memory.limit_in_bytes")]
 
 
-@pytest.mark.parametrize("first", [BIN_DIR] + [pytest.param(RELEASED, marks=long)] * RELEASED.exists(), ids=["this build"] + ["released"] * RELEASED.exists())
+@pytest.mark.parametrize("first", BUILDS)
 def test_an_executor_grows_with_its_tasks_across_a_restart_of_the_agent_and_a_reload_of_systemd(driver, first):
     flags = {"containerizers": "docker,mesos", "docker_socket": dockerd.SOCKET, "docker_kill_orphans": "false", "cgroups_enable_cfs": "true"}
     with linux_agent(**flags, systemd_enable_support=str(driver == "systemd").lower(), executor_reregistration_timeout="10secs") as node:

@@ -5,11 +5,12 @@ import subprocess
 
 import pytest
 
-from suites.migration.support.switches import MACHINE_SH
+from harness.cluster import REPOSITORY
 from suites.packaging.support.package_managers import BUILD, ONLY_UPGRADE, REQUIREMENTS
 from suites.packaging.support.package_managers import packages, run  # noqa: F401
 
 pytestmark = [pytest.mark.ours_only("the package is ours"), *REQUIREMENTS]
+MACHINE_SH = REPOSITORY / "scripts/packaging/ansible/roles/mesos_switch/files/machine.sh"
 
 
 @pytest.mark.parametrize("kind", ["deb", "rpm"])
