@@ -22,10 +22,12 @@ pub fn basename(uri: &str) -> Result<String, String> {
 /// The path of a local file; nothing for a URI of another host.
 pub fn local_path(uri: &str, frameworks_home: Option<&str>) -> Result<Option<String>, String> {
     let (path, is_file_uri) = match uri.strip_prefix("file://") {
-        Some(path) => (path.strip_prefix("localhost").unwrap_or(path), true),
+        Some(path) => (path, true),
         None if uri.contains("://") => return Ok(None),
         None => (uri, false),
     };
+    // Apache Mesos also drops this name from a URI that has no scheme.
+    let path = path.strip_prefix("localhost").unwrap_or(path);
     if path.starts_with('/') {
         return Ok(Some(path.to_owned()));
     }
@@ -67,7 +69,7 @@ mod tests {
         assert_eq!(local_path("file://localhost/a/b", None), Ok(Some("/a/b".to_owned())));
         assert_eq!(local_path("/a/b", None), Ok(Some("/a/b".to_owned())));
         assert_eq!(local_path("a", Some("/home")), Ok(Some("/home/a".to_owned())));
-        assert_eq!(local_path("localhost/a", Some("/home")), Ok(Some("/home/localhost/a".to_owned())));
+        assert_eq!(local_path("localhost/a", Some("/home")), Ok(Some("/a".to_owned())));
         assert_eq!(local_path("http://h/a", None), Ok(None));
         assert_eq!(local_path("file://a/b", None), Err("File URI only supports absolute paths".to_owned()));
         assert!(local_path("a", None).is_err());
