@@ -106,8 +106,9 @@ fn configurations(directory: &Path) -> Vec<CsiPluginInfo> {
     let mut found: Vec<CsiPluginInfo> = Vec::new();
     for file in files.into_iter().filter(|file| !file.is_dir()) {
         let read = std::fs::read(&file).map_err(|error| stout::strerror(&error));
+        let read = read.map(|bytes| stout::text::decode_lossy(&bytes));
         let warn = |remark| tracing::warn!("In '{}': {remark}", file.display());
-        match read.and_then(|text| stout::flags::json::message::<CsiPluginInfo>(&text, warn)) {
+        match read.and_then(|text| stout::flags::json::message::<CsiPluginInfo>(text.as_bytes(), warn)) {
             Ok(info) if found.iter().any(|other| other.r#type == info.r#type) => {
                 tracing::error!("Skipping '{}': the CSI plugin '{}' is configured already", file.display(), info.r#type);
             }

@@ -70,7 +70,7 @@ pub fn find(name: &str, directories: &str) -> Option<PathBuf> {
 /// Whether one of several directories, with colons between, configures the network `name` without `"ignoredByDockerTasks": true`.
 pub fn is_docker_network(name: &str, directories: &str) -> bool {
     let defines = |path: PathBuf| {
-        let content = stout::text::of_file(std::fs::read(path)).ok()?;
+        let content = stout::text::decode_lossy(&std::fs::read(path).ok()?);
         let Value::Object(fields) = proto::json::parse_value(content.as_bytes()).ok()? else { return None };
         let ignored = matches!(fields.get("ignoredByDockerTasks"), Some(Value::Boolean(true)));
         Some(text(&fields, "name") == Ok(Some(name)) && !ignored)

@@ -30,8 +30,8 @@ pub fn decode(bytes: &[u8]) -> Result<String, Malformed> {
     Ok(text.into_owned())
 }
 
-/// As [`decode`], but malformed bytes become U+FFFD. Only for stored data, and for files in which
-/// names are looked up, where a comment in Latin-1 must not hide the other lines.
+/// As [`decode`], but malformed bytes become U+FFFD. For files whose refusal would not stop a
+/// daemon's start: there, a comment in Latin-1 must not hide a network or a disk, or fail a task.
 pub fn decode_lossy(bytes: &[u8]) -> String {
     UTF_8.decode(bytes).0.into_owned()
 }

@@ -61,7 +61,8 @@ pub fn sync_name(file: &Path) {
 
 fn read(file: &Path) -> Result<ResourceProviderInfo, String> {
     let text = std::fs::read(file).map_err(|error| format!("Failed to read the config file: {}", stout::strerror(&error)))?;
-    let info = stout::flags::json::message(&text, |remark| tracing::warn!("In '{}': {remark}", file.display()));
+    let text = stout::text::decode_lossy(&text);
+    let info = stout::flags::json::message(text.as_bytes(), |remark| tracing::warn!("In '{}': {remark}", file.display()));
     let info: ResourceProviderInfo = info.map_err(|error| format!("Not a valid resource provider config: {error}"))?;
     super::validate(&info)?;
     Ok(info)

@@ -70,7 +70,8 @@ impl Source {
 }
 
 fn parse(text: &[u8]) -> Result<Known, String> {
-    let mapping: DiskProfileMapping = stout::flags::json::message(text, |remark| tracing::warn!("In the disk profiles: {remark}"))
+    let text = stout::text::decode_lossy(text);
+    let mapping: DiskProfileMapping = stout::flags::json::message(text.as_bytes(), |remark| tracing::warn!("In the disk profiles: {remark}"))
         .map_err(|error| format!("Failed to parse DiskProfileMapping message: {error}"))?;
     for (name, profile) in &mapping.profile_matrix {
         validate(profile).map_err(|error| format!("Fetched profile mapping failed validation with: Profile '{name}' {error}"))?;

@@ -29,8 +29,7 @@ pub struct Home {
 }
 
 fn parse(text: &[u8]) -> Result<Config, String> {
-    let text = stout::text::decode(text).map_err(|error| error.to_string())?;
-    match stout::flags::json::parse_secret(&text)? {
+    match stout::flags::json::parse_secret(&stout::text::decode_lossy(text))? {
         Value::Object(config) if is_old_format(&config) => {
             Ok([("auths".to_owned(), Value::Object(config))].into())
         }

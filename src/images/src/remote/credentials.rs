@@ -175,8 +175,7 @@ impl Credentials {
             return Err("Secret has unknown type".to_owned());
         }
         let value = launch::secrets::value(secret).map_err(|error| error.to_string())?;
-        let text = stout::text::decode(value).map_err(|error| error.to_string());
-        match text.and_then(|text| stout::flags::json::parse_secret(&text)) {
+        match stout::flags::json::parse_secret(&stout::text::decode_lossy(value)) {
             Ok(Value::Object(config)) => Credentials::parse(&config),
             Ok(_) => Err("Failed to parse docker config: it is not an object".to_owned()),
             Err(error) => Err(format!("Failed to parse docker config: {error}")),

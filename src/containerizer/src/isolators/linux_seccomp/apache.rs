@@ -49,7 +49,7 @@ pub fn extension(config: &Config) -> Option<String> {
     let text = std::fs::read(&path)
         .ok()
         .filter(|text| profile::parse(text).is_ok())?;
-    let json = stout::flags::json::parse(&stout::text::decode(&text).ok()?).ok()?;
+    let json = stout::flags::json::parse(&stout::text::decode_lossy(&text)).ok()?;
     is_newer(&json).then(|| {
         format!(
             "cannot read the format of the seccomp profile '{}'; restore the earlier profile",

@@ -217,7 +217,7 @@ fn rule(item: &Object, default: Verdict) -> Result<Vec<Syscall>, String> {
 
 /// The profile as containers are launched with it.
 pub fn parse(json: &[u8]) -> Result<ContainerSeccompProfile, String> {
-    let json = stout::flags::json::parse(&stout::text::decode(json).map_err(|error| error.to_string())?)?;
+    let json = stout::flags::json::parse(&stout::text::decode_lossy(json))?;
     let json = object(&json).ok_or("Unexpected JSON type parsed")?;
     let default = verdict(field(json, "defaultAction", OF_ALL, text)?, errno(json, "defaultErrno", OF_ALL)?)?;
     let architectures = match optional(json, "archMap", OF_ALL, array)? {

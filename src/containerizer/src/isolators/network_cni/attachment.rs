@@ -330,7 +330,7 @@ fn plugins_file(network: &Path) -> PathBuf {
 
 /// What the plugins of a network were given, from a container's directory.
 pub fn read_plugins(directory: &Path, name: &str) -> Result<Vec<Configuration>, String> {
-    chain::plugins(&networks::read_checkpoint(&plugins_file(&directory.join(name)), name)?)
+    chain::plugins(&networks::read(&plugins_file(&directory.join(name)), name)?)
 }
 
 fn directories(path: &Path) -> Vec<String> {

@@ -70,35 +70,18 @@ pub fn unknown(name: &str) -> String {
     format!("Unknown CNI network '{name}'")
 }
 
-fn failed(what: &str, path: &Path, error: String) -> String {
-    format!("Failed to {what} CNI network configuration file: '{}': {error}", path.display())
-}
-
 fn parse(path: &Path) -> Result<Configuration, String> {
-    let text = stout::text::of_file(std::fs::read(path)).map_err(|error| failed("read", path, error))?;
-    parse_text(path, &text)
-}
-
-fn parse_text(path: &Path, text: &str) -> Result<Configuration, String> {
-    match stout::flags::json::parse_secret(text).map_err(|error| failed("parse", path, error))? {
+    let failed = |what: &str, error: String| format!("Failed to {what} CNI network configuration file: '{}': {error}", path.display());
+    let text = std::fs::read(path).map_err(|error| failed("read", stout::strerror(&error)))?;
+    match stout::flags::json::parse_secret(&stout::text::decode_lossy(&text)).map_err(|error| failed("parse", error))? {
         Value::Object(fields) => Ok(fields),
-        _ => Err(failed("parse", path, "Unexpected JSON type parsed".to_owned())),
+        _ => Err(failed("parse", "Unexpected JSON type parsed".to_owned())),
     }
 }
 
 /// Reads the configuration of the network `name`.
-fn read(path: &Path, name: &str) -> Result<Configuration, String> {
-    check_name(parse(path)?, name)
-}
-
-/// Reads a container's copy of it. Apache Mesos copies malformed bytes, and such a container must
-/// still be detached.
-pub fn read_checkpoint(path: &Path, name: &str) -> Result<Configuration, String> {
-    let bytes = std::fs::read(path).map_err(|error| failed("read", path, stout::strerror(&error)))?;
-    check_name(parse_text(path, &stout::text::decode_lossy(&bytes))?, name)
-}
-
-fn check_name(fields: Configuration, name: &str) -> Result<Configuration, String> {
+pub fn read(path: &Path, name: &str) -> Result<Configuration, String> {
+    let fields = parse(path)?;
     match cni::text(&fields, "name") {
         Ok(Some(found)) if found == name => Ok(fields),
         Ok(Some(found)) => {
@@ -158,15 +141,17 @@ fn check_plugin(mut plugin: Configuration, plugins: &str) -> Result<String, Stri
 mod tests {
     use super::*;
 
-    // upstream: CniIsolatorTest.ROOT_DynamicAddDelofCniConfig
     #[test]
-    fn latin_1_is_refused_in_a_configuration_but_not_in_a_checkpoint() {
+    fn a_comment_in_latin_1_does_not_hide_a_network() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), b"{\"name\":\"a\",\"comment\":\"caf\xe9\"}").unwrap();
-        assert!(read(file.path(), "a").unwrap_err().contains("line 1: a character is not in UTF-8"));
-        assert!(read_checkpoint(file.path(), "a").unwrap().contains_key("comment"));
+        assert!(read(file.path(), "a").unwrap().contains_key("comment"));
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::copy(file.path(), directory.path().join("a.conf")).unwrap();
+        assert!(cni::is_docker_network("a", directory.path().to_str().unwrap()));
     }
 
+    // upstream: CniIsolatorTest.ROOT_DynamicAddDelofCniConfig
     #[test]
     fn networks_come_and_go_with_their_files() {
         let temporary = tempfile::tempdir().unwrap();
