@@ -1,6 +1,6 @@
 //! A new agent registers at the address of a connected one.
 //!
-//! Usually the link breaks first. But after a power cut, a stalled connection to Apache Mesos or a release before 0.6
+//! Usually the link breaks first. But after a power cut, a stalled connection to Apache Mesos
 //! can be replaced by one to the new process, which must not inherit the ID and the tasks of the old one.
 //! Each process has its own resource version.
 
