@@ -212,7 +212,7 @@ def test_latest_is_pulled_again_and_the_images_settings_are_used_or_named(tmp_pa
     ("", "COMMAND"), ("--replicas 3 -- true", "--name"), ("--name a/b -- true", "--name"), ("--name a --replicas 0 -- true", "--replicas"),
     ("--mem 1x -- true", "2GB"), ("--cpus nan -- true", "--cpus"), ("--env UNSET_HERE -- true", "NAME=VALUE"), ("--port 80:80 -- true", "$PORT"),
     ("--health-tcp -- true", "--port"), ("--health-retries 1 -- true", "--health-cmd"), ("-o json -- true", "--output"),
-    ("--imgae x -- true", "--image"), ("--o json -- true", "does not support --output"), ("--force -- true", "--replicas"),
+    ("--imgae x -- true", "--image"), ("--output json -- true", "does not support --output"), ("--force -- true", "--replicas"),
     ("nginx --image nginx", "[--image IMAGE] -- COMMAND"), ("busybox -- ls", "-- COMMAND"), ("--port -e PORT=80 -- true", "--port NUMBER"),
     ("--uri ./my.sh -- true", "not uploaded"), ("--uri /a/x --uri /b/x -- true", "same file name"),
     ("--on rack=a -- true", "rack:r1"), ("--gpus 0.5 -- true", "--gpus"),

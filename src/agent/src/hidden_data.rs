@@ -117,8 +117,9 @@ pub struct Inspector {
 impl Inspector {
     /// Notes the hidden mounts, because a container's table ends with it, and checkpoints do not
     /// name every volume.
-    pub fn new(places: Places) -> io::Result<Inspector> {
-        let table = mounts::table()?;
+    pub fn new(places: Places) -> Inspector {
+        // This must not stop the agent. Each inspection reads the table again, and fails then.
+        let table = mounts::table().unwrap_or_default();
         let mut paths = mounts::hidden_below(&table, &places.sandboxes);
         if mounts::is_covered(&table, &places.work_dir) {
             // Host volumes and those of nested containers are mounted only in the container.
@@ -130,7 +131,7 @@ impl Inspector {
         for (sandbox, name) in paths.iter().filter_map(|path| places.split(path)) {
             hidden.entry(sandbox).or_default().insert(name);
         }
-        Ok(Inspector { places, hidden })
+        Inspector { places, hidden }
     }
 
     /// What is wrong now. Looks at every sandbox, and blocks.

@@ -30,11 +30,11 @@ pub struct RemovalCheck {
 
 impl RemovalCheck {
     /// Reads only mount tables.
-    pub fn new(places: Places) -> io::Result<RemovalCheck> {
-        Ok(RemovalCheck {
-            inspector: Inspector::new(places)?,
+    pub fn new(places: Places) -> RemovalCheck {
+        RemovalCheck {
+            inspector: Inspector::new(places),
             launched: Mutex::default(),
-        })
+        }
     }
 
     /// Exempts the sandbox of this executor's container.
@@ -63,6 +63,9 @@ impl RemovalCheck {
 
     fn diverted_in_nested(&self, id: &ContainerId) -> io::Result<Option<PathBuf>> {
         let places = &self.inspector.places;
+        if !places.mounts_volumes && self.inspector.hidden.is_empty() {
+            return Ok(None);
+        }
         let mut all = places.sandboxes_near(Path::new("")).into_iter();
         let Some(sandbox) = all.find(|sandbox| sandbox.ends_with(&id.root().value)) else {
             return Ok(None);

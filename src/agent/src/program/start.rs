@@ -109,7 +109,7 @@ async fn run_phases(
     let places = Places::of(&containers);
     let docker = containers.docker.clone();
     let (containerizer, notices, csi) = create_containerizer(containers, &config)?;
-    let hidden_data = Arc::new(RemovalCheck::new(places)?);
+    let hidden_data = Arc::new(RemovalCheck::new(places));
     let files = daemon::files(
         &node,
         http::READONLY,

@@ -27,7 +27,7 @@ fn check_hidden(
     let places = Places::of(config);
     // Our agents keep a sandbox with diverted writes.
     let deleter = rollback_to.filter(|target| !target.is_own());
-    for finding in Inspector::new(places.clone())?.findings()? {
+    for finding in Inspector::new(places.clone()).findings()? {
         match (&finding, deleter) {
             (Finding::DivertedWrites(path), Some(target)) if places.split(path).is_some() => {
                 report.problem(format!(
