@@ -181,7 +181,12 @@ def test_a_soak_drops_a_job_that_cannot_run_and_does_not_call_that_a_pass(checko
 
 @pytest.mark.parametrize(
     "printed, status, outcome",
-    [("one: 0 of 3 cases failed, 5 s", 77, "unfinished"), ("one: 1 of 3 cases failed", 1, "failed")],
+    [
+        ("one: 0 of 3 cases failed, 5 s", 77, "unfinished"),
+        ("one: 1 of 3 cases failed", 1, "failed"),
+        ("FAILED suites/ha/one.py::test_it", 1, "failed"),
+        ("..sF.", 1, "failed"),
+    ],
 )
 def test_a_soak_stops_its_last_turn_and_keeps_what_that_has_found(
     checkout, printed, status, outcome

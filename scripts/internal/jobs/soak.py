@@ -16,6 +16,7 @@ import itertools
 import math
 import pathlib
 import random
+import re
 import shutil
 import subprocess
 import tempfile
@@ -29,6 +30,8 @@ DIRECTORY = ROOT / ".cache/soak"
 #: Far above the fixed seeds of CI and of the release.
 SEEDS = range(10**9, 10**12)
 FAILURES_IN_A_ROW = 3
+#: A stopped run writes no report. This is pytest's summary, or its progress if a guest was stopped.
+FAILED_CASE = re.compile(r"^(FAILED|ERROR) suites/|^[.s]*[FE][.sFE]*( +\[ *\d+%\])?$", re.M)
 
 
 def minutes(text: str) -> float:
@@ -96,7 +99,8 @@ def save_replay(turn: Job, seed: int, directory: pathlib.Path) -> None:
 
 def judge(status: int | None, log: pathlib.Path) -> str:
     if status is None:
-        return "failed" if running.failures(log) else "unfinished"
+        has_failed = running.failures(log) or FAILED_CASE.search(log.read_text(errors="replace"))
+        return "failed" if has_failed else "unfinished"
     if status == running.SKIPPED or status == 0 and running.last_line(log).startswith("SKIPPED: "):
         return "skipped"
     return "failed" if status else "passed"
