@@ -179,6 +179,13 @@ def test_a_soak_drops_a_job_that_cannot_run_and_does_not_call_that_a_pass(checko
     assert status == 77 and output.endswith("turns: 1 skipped\n")
 
 
+def test_a_turn_that_skips_all_of_its_cases_is_no_pass(checkout):
+    command = "echo 0 passed, 0 failed, 3 skipped; true"
+    checkout.define("soak", guests={"command": command, "suites": ["ha/*"]})
+    status, output = checkout.run("scripts/test", "--soak", "10")
+    assert status == 77 and output.endswith("turns: 2 empty\n")
+
+
 @pytest.mark.parametrize(
     "printed, status, outcome",
     [

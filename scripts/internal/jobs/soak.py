@@ -6,7 +6,7 @@ job's suites, which are in a random order. A run ends early if its jobs have not
 It first builds optimized programs, unless MESOS_BIN_DIR names others; that time does not count.
 A turn that fails stays in .cache/soak, with its log and a script `replay`, and the search goes on.
 A job is dropped if it cannot run here, or after three failures in a row. The exit status is 1 if a
-turn failed, and otherwise 77 if none passed.
+turn failed, and otherwise 77 if none passed. A turn that skips all of its cases is empty.
 """
 
 import argparse
@@ -103,6 +103,9 @@ def judge(status: int | None, log: pathlib.Path) -> str:
         return "failed" if has_failed else "unfinished"
     if status == running.SKIPPED or status == 0 and running.last_line(log).startswith("SKIPPED: "):
         return "skipped"
+    # Unlike "skipped", this does not drop the job, whose other suites may run.
+    if status == 0 and running.last_line(log).startswith("0 passed, "):
+        return "empty"
     return "failed" if status else "passed"
 
 
