@@ -204,6 +204,16 @@ def test_a_soak_stops_its_last_turn_and_keeps_what_that_has_found(
     assert (checkout.root / "cleaned").exists()
 
 
+def test_an_interrupted_soak_names_what_it_has_found(checkout):
+    checkout.define("soak", endless={"command": f"echo FAILED: seed 7; {ENDLESS}"})
+    with checkout.start("scripts/test", "--soak", "10") as process:
+        eventually((checkout.root / "started").exists)
+        process.send_signal(signal.SIGTERM)
+        output = process.communicate()[0]
+    (replay,) = re.findall(r"^FAILED: (.*/replay)$", output, re.M)
+    assert process.returncode == 1 and (checkout.root / replay).exists()
+
+
 def can_run(job, case):
     settings = " ".join([job.command.replace("--secured", "COMPAT_SECURED"), *job.environment])
     is_guest = re.match(r"(\w+=\w+ )?scripts/(cgroups2|internal/guest/)", job.command)

@@ -109,24 +109,26 @@ def judge(status: int | None, log: pathlib.Path) -> str:
     return "failed" if status else "passed"
 
 
-def play(turn: Job, seconds: float) -> tuple[str, pathlib.Path]:
-    """The outcome, and the directory, which remains only after a failure."""
+def play(turn: Job, seconds: float, outcomes: list[str], replays: list[pathlib.Path]) -> None:
+    """Adds the turn's outcome and, after a failure, its replay, even if it is interrupted."""
     seed = random.choice(SEEDS)
     prefix = f"{time.strftime('%Y%m%d-%H%M%S')}-{turn.name}-"
     directory = pathlib.Path(tempfile.mkdtemp(prefix=prefix, dir=DIRECTORY))
     print(f"\n=== {turn.name}: {', '.join(turn.suites) or turn.about} (seed {seed})", flush=True)
 
     log, commands = directory / "log", [*turn.set_up, *running.downloads(turn), *running.check(turn)]
-    status = running.execute(running.script(turn, seed, directory, commands), log, seconds)
-    end = "the time is up" if status is None else running.last_line(log)
-    print(*running.failures(log), end, sep="\n", flush=True)
-
-    outcome = judge(status, log)
-    if outcome == "failed":
-        save_replay(turn, seed, directory)
-    else:
-        shutil.rmtree(directory)
-    return outcome, directory
+    status = None
+    try:
+        status = running.execute(running.script(turn, seed, directory, commands), log, seconds)
+        end = "the time is up" if status is None else running.last_line(log)
+        print(*running.failures(log), end, sep="\n", flush=True)
+    finally:
+        outcomes.append(judge(status, log))
+        if outcomes[-1] == "failed":
+            save_replay(turn, seed, directory)
+            replays.append(directory / "replay")
+        else:
+            shutil.rmtree(directory)
 
 
 def main(words: list[str]) -> int:
@@ -138,18 +140,17 @@ def main(words: list[str]) -> int:
     DIRECTORY.mkdir(parents=True, exist_ok=True)
     deadline = time.monotonic() + budget * 60
     outcomes: dict[str, list[str]] = {job.name: [] for job in jobs}
-    replays = []
-    for turn in schedule(jobs, outcomes):
-        outcome, directory = play(turn, deadline - time.monotonic())
-        outcomes[turn.name].append(outcome)
-        if outcome == "failed":
-            replays.append(f"FAILED: {(directory / 'replay').relative_to(ROOT)}")
-        if time.monotonic() >= deadline:
-            break
+    replays: list[pathlib.Path] = []
+    try:
+        for turn in schedule(jobs, outcomes):
+            play(turn, deadline - time.monotonic(), outcomes[turn.name], replays)
+            if time.monotonic() >= deadline:
+                break
+    finally:
+        counts = collections.Counter(itertools.chain(*outcomes.values()))
+        print("", *(f"FAILED: {replay.relative_to(ROOT)}" for replay in replays), sep="\n")
+        print("turns:", ", ".join(f"{count} {name}" for name, count in sorted(counts.items())))
 
-    counts = collections.Counter(itertools.chain(*outcomes.values()))
-    print("", *replays, sep="\n")
-    print("turns:", ", ".join(f"{count} {outcome}" for outcome, count in sorted(counts.items())))
     if counts["failed"]:
         return 1
     # A search that ended no turn has shown nothing.
