@@ -3,7 +3,8 @@
 The jobs take turns, starting with a random one. Each turn has a new seed, or the next few of the
 job's suites, which are in a random order. A run ends early if its jobs have nothing new to try.
 
-It first builds optimized programs, unless MESOS_BIN_DIR names others; that time does not count.
+It first builds optimized programs, unless MESOS_BIN_DIR names others; that time does not count,
+but a job's own builds and downloads do.
 A turn that fails stays in .cache/soak, with its log and a script `replay`, and the search goes on.
 A job is dropped if it cannot run here, or after three failures in a row. The exit status is 1 if a
 turn failed, and otherwise 77 if none passed. A turn that skips all of its cases is empty.
@@ -55,9 +56,9 @@ def parse(words: list[str]) -> tuple[float, list[Job]]:
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("minutes", type=minutes, metavar="MINUTES")
-    parser.add_argument(
-        "names", nargs="*", metavar="NAME", help="run only these jobs, or these suites' long forms"
-    )
+    # Without a default, argparse's error calls NAME required.
+    about = "run only these jobs, or these suites' long forms"
+    parser.add_argument("names", nargs="*", default=[], metavar="NAME", help=about)
     arguments = parser.parse_args(words)
     if unknown := [name for name in arguments.names if not named(name, jobs)]:
         parser.error(f"there is no job or suite {unknown[0]}; --help lists the jobs")
@@ -116,7 +117,8 @@ def play(turn: Job, seconds: float, outcomes: list[str], replays: list[pathlib.P
     directory = pathlib.Path(tempfile.mkdtemp(prefix=prefix, dir=DIRECTORY))
     print(f"\n=== {turn.name}: {', '.join(turn.suites) or turn.about} (seed {seed})", flush=True)
 
-    log, commands = directory / "log", [*turn.set_up, *running.downloads(turn), *running.check(turn)]
+    log = directory / "log"
+    commands = [*turn.set_up, *running.downloads(turn), *running.check(turn)]
     status = None
     try:
         status = running.execute(running.script(turn, seed, directory, commands), log, seconds)
