@@ -132,7 +132,6 @@ def test_only_one_of_several_simultaneous_starts_launches(cluster_with):
     assert len(list(service.directory.glob("web.*"))) == 3
 
 
-@pytest.mark.timed
 @long
 @pytest.mark.timed
 def test_a_partition_and_a_lost_agent_end_with_three_replicas(cluster_with, tmp_path):
