@@ -179,9 +179,21 @@ def test_a_soak_drops_a_job_that_cannot_run_and_does_not_call_that_a_pass(checko
     assert status == 77 and output.endswith("turns: 1 skipped\n")
 
 
+def test_a_turn_that_skips_all_of_its_cases_is_no_pass(checkout):
+    command = "echo 0 passed, 0 failed, 3 skipped; true"
+    checkout.define("soak", guests={"command": command, "suites": ["ha/*"]})
+    status, output = checkout.run("scripts/test", "--soak", "10")
+    assert status == 77 and output.endswith("turns: 2 empty\n")
+
+
 @pytest.mark.parametrize(
     "printed, status, outcome",
-    [("one: 0 of 3 cases failed, 5 s", 77, "unfinished"), ("one: 1 of 3 cases failed", 1, "failed")],
+    [
+        ("one: 0 of 3 cases failed, 5 s", 77, "unfinished"),
+        ("one: 1 of 3 cases failed", 1, "failed"),
+        ("FAILED suites/ha/one.py::test_it", 1, "failed"),
+        ("..sF.", 1, "failed"),
+    ],
 )
 def test_a_soak_stops_its_last_turn_and_keeps_what_that_has_found(
     checkout, printed, status, outcome
@@ -190,6 +202,16 @@ def test_a_soak_stops_its_last_turn_and_keeps_what_that_has_found(
     found, output = checkout.run("scripts/test", "--soak", "0.1")
     assert found == status and output.endswith(f"turns: 1 {outcome}\n")
     assert (checkout.root / "cleaned").exists()
+
+
+def test_an_interrupted_soak_names_what_it_has_found(checkout):
+    checkout.define("soak", endless={"command": f"echo FAILED: seed 7; {ENDLESS}"})
+    with checkout.start("scripts/test", "--soak", "10") as process:
+        eventually((checkout.root / "started").exists)
+        process.send_signal(signal.SIGTERM)
+        output = process.communicate()[0]
+    (replay,) = re.findall(r"^FAILED: (.*/replay)$", output, re.M)
+    assert process.returncode == 1 and (checkout.root / replay).exists()
 
 
 def can_run(job, case):

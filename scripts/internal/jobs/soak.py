@@ -3,10 +3,11 @@
 The jobs take turns, starting with a random one. Each turn has a new seed, or the next few of the
 job's suites, which are in a random order. A run ends early if its jobs have nothing new to try.
 
-It first builds optimized programs, unless MESOS_BIN_DIR names others; that time does not count.
+It first builds optimized programs, unless MESOS_BIN_DIR names others; that time does not count,
+but a job's own builds and downloads do.
 A turn that fails stays in .cache/soak, with its log and a script `replay`, and the search goes on.
 A job is dropped if it cannot run here, or after three failures in a row. The exit status is 1 if a
-turn failed, and otherwise 77 if none passed.
+turn failed, and otherwise 77 if none passed. A turn that skips all of its cases is empty.
 """
 
 import argparse
@@ -16,6 +17,7 @@ import itertools
 import math
 import pathlib
 import random
+import re
 import shutil
 import subprocess
 import tempfile
@@ -29,6 +31,8 @@ DIRECTORY = ROOT / ".cache/soak"
 #: Far above the fixed seeds of CI and of the release.
 SEEDS = range(10**9, 10**12)
 FAILURES_IN_A_ROW = 3
+#: A stopped run writes no report. This is pytest's summary, or its progress if a guest was stopped.
+FAILED_CASE = re.compile(r"^(FAILED|ERROR) suites/|^[.s]*[FE][.sFE]*( +\[ *\d+%\])?$", re.M)
 
 
 def minutes(text: str) -> float:
@@ -52,9 +56,9 @@ def parse(words: list[str]) -> tuple[float, list[Job]]:
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("minutes", type=minutes, metavar="MINUTES")
-    parser.add_argument(
-        "names", nargs="*", metavar="NAME", help="run only these jobs, or these suites' long forms"
-    )
+    # Without a default, argparse's error calls NAME required.
+    about = "run only these jobs, or these suites' long forms"
+    parser.add_argument("names", nargs="*", default=[], metavar="NAME", help=about)
     arguments = parser.parse_args(words)
     if unknown := [name for name in arguments.names if not named(name, jobs)]:
         parser.error(f"there is no job or suite {unknown[0]}; --help lists the jobs")
@@ -96,30 +100,37 @@ def save_replay(turn: Job, seed: int, directory: pathlib.Path) -> None:
 
 def judge(status: int | None, log: pathlib.Path) -> str:
     if status is None:
-        return "failed" if running.failures(log) else "unfinished"
+        has_failed = running.failures(log) or FAILED_CASE.search(log.read_text(errors="replace"))
+        return "failed" if has_failed else "unfinished"
     if status == running.SKIPPED or status == 0 and running.last_line(log).startswith("SKIPPED: "):
         return "skipped"
+    # Unlike "skipped", this does not drop the job, whose other suites may run.
+    if status == 0 and running.last_line(log).startswith("0 passed, "):
+        return "empty"
     return "failed" if status else "passed"
 
 
-def play(turn: Job, seconds: float) -> tuple[str, pathlib.Path]:
-    """The outcome, and the directory, which remains only after a failure."""
+def play(turn: Job, seconds: float, outcomes: list[str], replays: list[pathlib.Path]) -> None:
+    """Adds the turn's outcome and, after a failure, its replay, even if it is interrupted."""
     seed = random.choice(SEEDS)
     prefix = f"{time.strftime('%Y%m%d-%H%M%S')}-{turn.name}-"
     directory = pathlib.Path(tempfile.mkdtemp(prefix=prefix, dir=DIRECTORY))
     print(f"\n=== {turn.name}: {', '.join(turn.suites) or turn.about} (seed {seed})", flush=True)
 
-    log, commands = directory / "log", [*turn.set_up, *running.downloads(turn), *running.check(turn)]
-    status = running.execute(running.script(turn, seed, directory, commands), log, seconds)
-    end = "the time is up" if status is None else running.last_line(log)
-    print(*running.failures(log), end, sep="\n", flush=True)
-
-    outcome = judge(status, log)
-    if outcome == "failed":
-        save_replay(turn, seed, directory)
-    else:
-        shutil.rmtree(directory)
-    return outcome, directory
+    log = directory / "log"
+    commands = [*turn.set_up, *running.downloads(turn), *running.check(turn)]
+    status = None
+    try:
+        status = running.execute(running.script(turn, seed, directory, commands), log, seconds)
+        end = "the time is up" if status is None else running.last_line(log)
+        print(*running.failures(log), end, sep="\n", flush=True)
+    finally:
+        outcomes.append(judge(status, log))
+        if outcomes[-1] == "failed":
+            save_replay(turn, seed, directory)
+            replays.append(directory / "replay")
+        else:
+            shutil.rmtree(directory)
 
 
 def main(words: list[str]) -> int:
@@ -131,18 +142,17 @@ def main(words: list[str]) -> int:
     DIRECTORY.mkdir(parents=True, exist_ok=True)
     deadline = time.monotonic() + budget * 60
     outcomes: dict[str, list[str]] = {job.name: [] for job in jobs}
-    replays = []
-    for turn in schedule(jobs, outcomes):
-        outcome, directory = play(turn, deadline - time.monotonic())
-        outcomes[turn.name].append(outcome)
-        if outcome == "failed":
-            replays.append(f"FAILED: {(directory / 'replay').relative_to(ROOT)}")
-        if time.monotonic() >= deadline:
-            break
+    replays: list[pathlib.Path] = []
+    try:
+        for turn in schedule(jobs, outcomes):
+            play(turn, deadline - time.monotonic(), outcomes[turn.name], replays)
+            if time.monotonic() >= deadline:
+                break
+    finally:
+        counts = collections.Counter(itertools.chain(*outcomes.values()))
+        print("", *(f"FAILED: {replay.relative_to(ROOT)}" for replay in replays), sep="\n")
+        print("turns:", ", ".join(f"{count} {name}" for name, count in sorted(counts.items())))
 
-    counts = collections.Counter(itertools.chain(*outcomes.values()))
-    print("", *replays, sep="\n")
-    print("turns:", ", ".join(f"{count} {outcome}" for outcome, count in sorted(counts.items())))
     if counts["failed"]:
         return 1
     # A search that ended no turn has shown nothing.
