@@ -54,6 +54,10 @@ MAX_GROWTH_PERCENT = {
     "launch": 75,
 }
 
+# delays. A new agent waits in line for the core, at worst behind the reregistration of all others,
+# so its limit is one ping interval.
+MAX_DELAY_SECONDS = {"ping lateness": 2, "registry write": 2, "registration of a new agent": 15}
+
 # allocation. 1.11.0 answers most KILLs during its long rounds, so its percentile is no measure.
 MIN_ROUND_RATIO = 1000
 MAX_KILL_MS = 50

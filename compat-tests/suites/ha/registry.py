@@ -258,6 +258,7 @@ def test_a_second_master_does_not_start_in_the_same_work_directory(work):
     other.remove()
 
 
+@pytest.mark.timed
 def test_unreachable_agents_beyond_the_count_are_forgotten(work, target):
     work.start(target, agent_ping_timeout="1secs", max_agent_ping_timeouts=1, registry_gc_interval="1secs", registry_max_agent_count=1)
     ids = work.register(3)

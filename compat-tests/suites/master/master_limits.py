@@ -284,6 +284,7 @@ def test_an_accept_that_was_sent_in_time_counts_although_the_master_was_stopped(
     assert agent.wait("RunTaskMessage", seconds=60).task.task_id.value == "task"
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("socket_is_full", [False, True], ids=["silent", "full-socket"])
 def test_a_dead_agent_is_detected_under_a_constant_flood(own_master, closing, socket_is_full):
     master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=2)

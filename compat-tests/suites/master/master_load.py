@@ -2,31 +2,20 @@
 
 The mix runs once under each offer policy, and each test checks one property of that run.
 
-COMPAT_LOAD_SECONDS=600 selects the long form: 2,000 agents of 50 tasks and 500 quota roles with default timeouts, and limits on time and memory.
+COMPAT_LOAD_SECONDS=600 selects the long form: 2,000 agents of 50 tasks and 500 quota roles with default timeouts, and a limit on memory.
+`scripts/bench delays` has the limits on time.
 """
-
-import resource
 
 import pytest
 
-from harness import http
 from harness.election import zookeeper  # noqa: F401
-from harness.load import PATIENCE, mix, plan
-from harness.waiting import eventually
-from harness.zookeeper import MASTERS
+from harness.load import plan, three_masters
 
 PLAN = plan.from_environment()
-# By default, the pollers would share two snapshots a second.
-ENVIRONMENT = {"LIBPROCESS_METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT": "1000/1secs"}
 RECONCILIATIONS = ["v1 reconciliation", "v0 reconciliation", "slow reconciliation"]
 ADAPTIVE = pytest.param({"offer_policy": "adaptive"}, marks=pytest.mark.ours_only("Apache Mesos has one offer policy"))
 
 long_form = pytest.mark.skipif(not PLAN.long, reason="needs COMPAT_LOAD_SECONDS: scripts/test --soak sets it")
-
-
-def leads(master):
-    master.check_alive()
-    return http.post_json(master.address, "/api/v1", {"type": "GET_VERSION"}).status == 200
 
 
 def show(request, text):
@@ -37,18 +26,9 @@ def show(request, text):
 
 @pytest.fixture(scope="module", params=[{}, ADAPTIVE], ids=["standard", "adaptive"])
 def outcome(request, target, zookeeper):  # noqa: F811
-    flags = dict(registry="replicated_log", quorum=2, **PLAN.master_flags, **request.param)
-    masters = [MASTERS[target](zookeeper.url(), flags, environment=ENVIRONMENT) for _ in range(3)]
+    masters = three_masters.create(target, zookeeper.url(), PLAN, **request.param)
     failures = request.session.testsfailed
-    _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
-    try:
-        for master in masters:
-            resource.prlimit(master.launch().process.pid, resource.RLIMIT_NOFILE, (descriptors, descriptors))
-        leader = eventually(lambda: next(filter(leads, masters), None), PATIENCE, "a master leads", interval=0.2)
-        observed = mix.run(leader, masters, PLAN)
-    finally:
-        for master in masters:
-            master.kill()
+    observed = three_masters.run(masters, PLAN)
     show(request, observed.summary())
     yield observed
     for master in masters:

@@ -10,6 +10,7 @@ from google.protobuf.json_format import MessageToDict
 from harness import http, messages
 from harness.cluster import OracleMaster, OurMaster
 from harness.golden import differences, steady
+from harness.long import IS_SOAK
 from harness.messages import decode
 from harness.sim_agent import SimAgent
 from harness.v1_scheduler import V1Scheduler
@@ -28,7 +29,8 @@ SHOWN = ["/roles", "/frameworks", "/slaves", "/state-summary", "/quota", "/weigh
 RESOURCE = r"[\w./*-]+(?:\((?:[^()]|\([^()]*\))*\))*(?:\[[^\]]*\])?(?:<\w+>)?(?:\{\w+\})?:(?:\[[^\]]*\]|\{[^}]*\}|[\d.]+)(?:<\d+>)?"
 SUM = re.compile(f"{RESOURCE}(?:; {RESOURCE})+")
 READ = ["GET_STATE", "GET_ROLES", "GET_QUOTA", "GET_OPERATIONS", "GET_MAINTENANCE_SCHEDULE"]
-SEEDS = range(1, 1 + int(os.environ.get("COMPAT_SEEDS", "1")))
+FIRST_SEED = int(os.environ.get("COMPAT_SEED", "1")) if IS_SOAK else 1
+SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("COMPAT_SEEDS", "1")))
 
 
 class Side:
