@@ -1,9 +1,9 @@
 """Three masters with a replicated log, whose leader gets the mixed load."""
 
 import resource
+from typing import Any
 
 from .. import http
-from ..cluster import Daemon
 from ..waiting import eventually
 from ..zookeeper import MASTERS
 from . import PATIENCE, mix
@@ -14,17 +14,17 @@ from .plan import Plan
 ENVIRONMENT = {"LIBPROCESS_METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT": "1000/1secs"}
 
 
-def create(target: str, url: str, plan: Plan, **more: str) -> list[Daemon]:
+def create(target: str, url: str, plan: Plan, **more: str) -> list[Any]:
     flags = dict(registry="replicated_log", quorum=2, **plan.master_flags, **more)
     return [MASTERS[target](url, flags, environment=ENVIRONMENT) for _ in range(3)]
 
 
-def leads(master: Daemon) -> bool:
+def leads(master: Any) -> bool:
     master.check_alive()
     return http.post_json(master.address, "/api/v1", {"type": "GET_VERSION"}).status == 200
 
 
-def run(masters: list[Daemon], plan: Plan) -> Outcome:
+def run(masters: list[Any], plan: Plan) -> Outcome:
     """Starts the masters, and kills them afterwards. Their files stay."""
     _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
     try:
