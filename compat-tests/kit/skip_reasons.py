@@ -17,7 +17,7 @@ def for_users(reason: str) -> str:
         r"^(?:needs )?(COMPAT_\w+): scripts/test --\w+ sets it$": r"\1 is not set",
         r".*: cargo build -p libmesos$": "needs libmesos.so, which is not part of this target",
         # Any other pointer is a remark in parentheses, or the last clause.
-        rf" \((?:see )?{PATH}(?: --[\w-]+)*\)": "",
+        rf" \((?:see )?{PATH}(?: [\w-]+)*\)": "",
         rf"[:,;] (?:see |as )?{PATH}.*": "",
     }
     for pattern, replacement in replacements.items():
