@@ -98,7 +98,7 @@ def test_a_linked_directory_of_sandboxes_fails_it_until_a_mount_replaces_the_lin
         check("link"),
         f"mount -t tmpfs none real/slaves; mount -t tmpfs none real/volumes; {check('link')}",
         f"{MOUNT_VOLUME}; {check('real')}",
-        f"{MOUNT_VOLUME}; {check('link', '0.8')}",
+        f"{MOUNT_VOLUME}; {check('link', '0.10')}",
     ],
     ids=["no volume", "only disks", "the real path", "our release"],
 )
