@@ -178,6 +178,7 @@ def test_the_mount_table_is_not_read_again_for_each_volume():
 
 @pytest.mark.needs("mesos-preflight")
 def test_the_check_before_a_rollback_names_the_volumes_that_new_tasks_would_not_get():
+    needs_v1 = "rollback: --launcher: Apache Mesos needs cgroups v1"
     with agent_with_volumes("abc", **DEFAULTS) as site:
         start_group(site, "pod", member("t", writes("t", "data"), [volume("a")]))
         for disk in (volume("b", "db/data"), volume("c")):
@@ -185,8 +186,10 @@ def test_the_check_before_a_rollback_names_the_volumes_that_new_tasks_would_not_
 
         def named(*options, flags=()):
             own = [one for one in site.agent.arguments() if not one.startswith("--isolation")]
-            found = preflight(*options, "agent", *own, *flags, status=0)["warning"]
-            return [line.split("'")[1] for line in found if "does not mount" in line]
+            problems = [needs_v1] if options and cgroups.V2 else []
+            found = preflight(*options, "agent", *own, *flags, status=len(problems))
+            assert found["PROBLEM"] == problems
+            return [line.split("'")[1] for line in found["warning"] if "does not mount" in line]
 
         assert named() == []
         assert named("--rollback-to=1.11") == ["a", "b"]
