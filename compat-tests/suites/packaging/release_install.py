@@ -69,7 +69,9 @@ def native_deb(directory):
 
 @pytest.fixture(scope="module", autouse=True)
 def tools():
+    """Installs them before the cases enter networks of their own, which reach no package index."""
     release_files.install_tools()
+    compose.program()
 
 
 @pytest.fixture(scope="module")
