@@ -149,3 +149,19 @@ def test_a_local_users_launches_say_that_they_wait_for_its_groups(tmp_path, sign
             eventually(lambda: len(pending()) == 1, 30, "only one container waits")
 
         site.batch.finish([alone, "pod"])
+
+
+def test_one_answer_about_the_groups_starts_all_waiting_launches(tmp_path, signs):
+    """There are more launches than concurrent lookups, and a fetcher switches users too."""
+    (signs / "file").touch()
+    uris = [{"value": str(signs / "file")}]
+    with linux_agent(prefix=user_directory.install(signs)) as site, outage(signs, "once"):
+        mesos = Mesos(tmp_path, site.agent.master)
+        with outage(signs, "hangs"):
+            tasks = [f"burst{number}" for number in range(18)]
+            command = {"value": "id -G >out", "user": "ann", "uris": uris}
+            site.batch.launch(tasks, command)
+            await_phase(mesos, tasks[-1], "user_lookup")
+
+        site.batch.finish(tasks)
+        assert {site.output(name) for name in tasks} == {f"{GID} {GROUP}\n"}

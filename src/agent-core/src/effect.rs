@@ -49,12 +49,14 @@ pub struct RunPath {
 /// A user that was looked up.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct User {
-    /// For error messages.
+    /// The name that was looked up.
     pub name: String,
     /// The user's ID.
     pub uid: u32,
     /// The ID of the user's primary group.
     pub gid: u32,
+    /// The supplementary groups, if the lookup asked for them.
+    pub groups: Option<Vec<u32>>,
 }
 
 /// One durable change of the work directory. Paths and encodings: [`crate::paths`] and checkpoint-layout.
@@ -189,6 +191,8 @@ pub struct Launch {
     pub executor: ExecutorId,
     /// Executor, command, resources, limits, directory, user, and the task of a command executor.
     pub config: Box<mesos::slave::ContainerConfig>,
+    /// The user of `config`. `None` before the lookup, and without `--switch_user`.
+    pub user: Option<User>,
     /// `MESOS_*` and `LIBPROCESS_*` of the executor; the executor's own `CommandInfo.environment` goes on top.
     pub environment: BTreeMap<String, String>,
     /// Where to write the process id right after the fork; set for checkpointing frameworks.
@@ -270,6 +274,7 @@ pub enum Effect {
         writes: Vec<Write>,
     },
     /// Asks the host's user database; answered by `UserLookedUp`, at any time or never.
+    /// A success also answers the other open requests for the same user.
     LookUpUser {
         /// Of the answer.
         ticket: Ticket,

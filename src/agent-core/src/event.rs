@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use proto::mesos;
 
+use crate::effect::User;
 use crate::ids::{ContainerId, FrameworkId, Pid, RequestId, ResourceProviderId, TaskId, Ticket};
 use crate::message::{ExecutorCall, IncomingMessage, ResourceProviderCall};
 use crate::recovered::RecoveredState;
@@ -151,8 +152,8 @@ pub enum Event {
     UserLookedUp {
         /// Of the lookup.
         ticket: Ticket,
-        /// The IDs of the user and the primary group, or why they are unknown.
-        result: Result<(u32, u32), String>,
+        /// The user, or why it is unknown.
+        result: Result<User, String>,
     },
     /// A launch has entered or left the containerizer's queues. Every launch that enters them leaves them.
     ContainerQueued {

@@ -10,12 +10,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use container_core::{Owner, Runtime};
-use launch::identity::Identity;
 use proto::mesos::Resource;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 
 use crate::host::gpu::image::ImageConfig;
 use crate::host::process::Handle;
+use crate::host::users::User;
 use crate::io::logger::Logging;
 use crate::io::switchboard::Switchboard;
 use crate::placement::Placements;
@@ -31,6 +31,8 @@ pub struct LaunchRequest {
     pub container: String,
     /// Command, resources, sandbox, user.
     pub config: Arc<ContainerConfig>,
+    /// The user of `config`, if the caller has looked it up.
+    pub user: Option<User>,
     /// Variables for the command, which its own override.
     pub environment: BTreeMap<String, String>,
     /// Where else to write the process ID, before the container's command may run.
@@ -99,8 +101,6 @@ pub(crate) struct Launch {
     pub request: LaunchRequest,
     /// The configuration with the values of its secrets, if the agent has a resolver.
     pub resolved: Option<Arc<ContainerConfig>>,
-    /// The user of a session.
-    pub identity: Option<Identity>,
     /// The programs with file capabilities in its image, if they may affect it.
     pub programs: Arc<[Program]>,
     /// What the isolators prepared.
@@ -122,7 +122,6 @@ impl Launch {
             owner,
             request,
             resolved: None,
-            identity: None,
             programs: Arc::default(),
             isolated: ContainerLaunchInfo::default(),
             image: ImageConfig::default(),

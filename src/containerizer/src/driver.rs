@@ -238,6 +238,9 @@ impl Driver {
             limits: config.limits.clone(),
         };
         let (job, (answer, launched)) = (self.job(), oneshot::channel());
+        if let Some(user) = &request.user {
+            job.set_user(user.clone());
+        }
         self.change(|table, now| {
             let key = table
                 .core

@@ -142,6 +142,7 @@ fn environment(config: &Config, info: &FetcherInfo, volumes: &str) -> BTreeMap<S
     if !volumes.is_empty() {
         environment.insert(launch::fetcher::VOLUMES_VARIABLE.to_owned(), volumes.to_owned());
     }
+    environment.extend(crate::host::users::variable(info.user.as_deref()));
     environment.insert("MESOS_FETCHER_INFO".to_owned(), sorted_json(info));
     environment.insert(guards::VARIABLE.to_owned(), guards::disabled());
     environment

@@ -77,6 +77,7 @@ pub use files::sandbox::{chown_to_user, hold as hold_sandbox, make as make_sandb
 pub use files::{checkpoint, paths, umask};
 pub use host::container_layer::ends_before;
 pub use host::machine::Machine;
+pub use host::users::User;
 pub use host::{cgroups, detect, gpu, launcher, process, program, spawn};
 pub use io::attach;
 pub use io::logger::{ExternalLogger, JournaldFlags, Logger, LoggerHelper, ask_logger};

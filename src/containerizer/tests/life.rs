@@ -111,6 +111,7 @@ impl Place {
                 resources: resources::Resources::parse("cpus:1;mem:32", "*").unwrap(),
                 ..ContainerConfig::default()
             }),
+            user: None,
             environment: BTreeMap::new(),
             forked_pid_path: Some(self.root.join("forked.pid")),
             task_volumes: Vec::new(),

@@ -27,6 +27,7 @@ use proto::mesos::fetcher::FetcherInfo;
 use proto::mesos::fetcher::fetcher_info::{Item, item::Action};
 use stout::flags::{LoggingFlags, LoggingLevel, Outcome, Source, StandardFlags};
 
+use crate::identity::Identity;
 use crate::log::{self, Severity};
 use crate::{environment, error, info, warning};
 use volumes::Volumes;
@@ -138,6 +139,10 @@ fn create_cache_directory(info: &mut FetcherInfo) -> Result<(), String> {
 
 /// Files belong to the container's user when that user fetches them.
 fn switch_user(name: &str) -> Result<(), String> {
+    if let Some(known) = Identity::passed(name).filter(|known| !known.is_current()) {
+        return known.assume().map_err(|error| error.to_string());
+    }
+
     let user = user(name)?;
     let become_user = |uid: Uid, gid: Gid| -> nix::Result<()> {
         setgid(gid)?;

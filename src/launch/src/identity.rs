@@ -1,8 +1,8 @@
 //! The numbers of a user and its groups.
 //!
 //! A lookup by name can fail or hang with a directory service. So a program that knows the numbers
-//! of a running task passes them to the helpers of its checks in [`VARIABLE`]. It still passes the
-//! name too, which the helpers of other releases look up.
+//! of a task passes them to the helpers of its launch and its checks in [`VARIABLE`]. It still
+//! passes the name too, which the helpers of other releases look up.
 
 use std::ffi::CString;
 
@@ -63,9 +63,12 @@ impl Identity {
 
     /// For helpers: the numbers that the parent has passed for this user, or else a lookup.
     pub fn find(name: &str) -> Result<Identity, Error> {
-        let passed = std::env::var(VARIABLE).ok();
-        let passed = passed.and_then(|text| Identity::decode(&text, name));
-        passed.map_or_else(|| Identity::look_up(name), Ok)
+        Identity::passed(name).map_or_else(|| Identity::look_up(name), Ok)
+    }
+
+    /// The numbers that the parent has passed for this user.
+    pub fn passed(name: &str) -> Option<Identity> {
+        Identity::decode(&std::env::var(VARIABLE).ok()?, name)
     }
 
     /// The real IDs of a running process.

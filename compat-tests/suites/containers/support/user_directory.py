@@ -13,6 +13,7 @@ MODULE = r"""
 #include <nss.h>
 #include <pwd.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static int is_down(int *error) {
@@ -37,6 +38,9 @@ enum nss_status _nss_mock_getpwnam_r(const char *name, struct passwd *user, char
 enum nss_status _nss_mock_initgroups_dyn(const char *name, gid_t group, long *start, long *size,
                                          gid_t **groups, long limit, int *error) {
     if (is_down(error)) return NSS_STATUS_UNAVAIL;
+    if (access(STATE "/once", F_OK) == 0 && mkdir(STATE "/answered", 0777) != 0) {
+        while (access(STATE "/once", F_OK) == 0) usleep(100000);
+    }
     if (strcmp(name, "ann") || *start == *size) return NSS_STATUS_NOTFOUND;
     (*groups)[(*start)++] = GROUP;
     return NSS_STATUS_SUCCESS;
@@ -51,7 +55,8 @@ def libc_directory() -> pathlib.Path:
 
 def install(state: pathlib.Path) -> list[str]:
     """Returns a prefix for the agent's command. Lookups fail while `state` has the file `fails`,
-    and hang while it has `hangs`. Every user must be able to enter `state`."""
+    and hang while it has `hangs`. While it has `once`, all lookups of groups but the first hang.
+    Every user must be able to enter `state`."""
     modules = state / "modules"
     modules.mkdir()
     values = {"STATE": f'"{state}"', "UID": UID, "GID": GID, "GROUP": GROUP}

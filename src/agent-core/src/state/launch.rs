@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::effect::{Launch, User};
+use crate::effect::Launch;
 
 /// `agent/cancel_launch.rs` ends a launch in any of these states.
 ///
@@ -31,8 +31,6 @@ pub enum LaunchState {
 #[derive(Debug, Clone)]
 pub struct LaunchRequest {
     pub(crate) launch: Box<Launch>,
-    /// The owner of its sandbox. `None` before the lookup, and without `--switch_user`.
-    pub(crate) user: Option<User>,
     /// Whether the master expects a new executor.
     pub(crate) launch_executor: Option<bool>,
 }

@@ -1,6 +1,7 @@
 //! Commands of the scripts: the master, the clock, the containers, the disk.
 
 use agent_core::Event;
+use agent_core::effect::User;
 use agent_core::ids::Pid;
 use proto::mesos;
 use proto::mesos::internal as m;
@@ -158,7 +159,9 @@ impl Script {
             // `answer-lookup oldest|newest [error=text]`
             "answer-lookup" => {
                 let ticket = if line.has("newest") { world.held_lookups.pop() } else { Some(world.held_lookups.remove(0)) };
-                let result = line.option("error").map_or(Ok((1001, 1001)), |text| Err(text.replace('_', " ")));
+                let name = world.slow_user.clone().unwrap_or_default();
+                let user = User { name, uid: 1001, gid: 1001, groups: None };
+                let result = line.option("error").map_or(Ok(user), |text| Err(text.replace('_', " ")));
                 world.event(Event::UserLookedUp { ticket: ticket.ok_or("no lookup is held")?, result });
             }
             "hold-destroys" => world.hold_destroys = true,

@@ -8,7 +8,7 @@ pub mod trace;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use agent_core::effect::Effect;
+use agent_core::effect::{Effect, User};
 use agent_core::event::{DetectedMaster, Termination};
 use agent_core::ids::{ContainerId, ExecutorId, FrameworkId, Pid, RequestId, Ticket};
 use agent_core::message::{IncomingMessage, OutgoingMessage};
@@ -300,7 +300,10 @@ impl World {
                 self.held_lookups.push(ticket);
                 Vec::new()
             }
-            Effect::LookUpUser { ticket, .. } => vec![Event::UserLookedUp { ticket, result: Ok((1000, 1000)) }],
+            Effect::LookUpUser { ticket, name, .. } => {
+                let user = User { name, uid: 1000, gid: 1000, groups: None };
+                vec![Event::UserLookedUp { ticket, result: Ok(user) }]
+            }
             Effect::RecoverContainers { containers } => {
                 let mut events = vec![Event::ContainersRecovered { result: Ok(()) }];
                 let dead = containers.into_iter().filter(|c| !self.containers.contains_key(&c.container));

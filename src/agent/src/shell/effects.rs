@@ -13,7 +13,7 @@ use authorizer::Action;
 use daemon::Ended;
 use daemon::authorization::readers;
 use daemon::authorizer_plugin::Identity;
-use containerizer::{Containerizer, Kind, LaunchRequest, Notice, Recoverable, detect};
+use containerizer::{Containerizer, Kind, LaunchRequest, Notice, Recoverable, User, detect};
 use libprocess::http::Response;
 use libprocess::{LinkMode, Upid};
 use proto::mesos::{ContainerInfo, container_info};
@@ -57,6 +57,7 @@ impl Shell {
                 let answered = self.answered.clone();
                 tokio::spawn(async move {
                     let result = lookup.await.unwrap_or_else(|error| Err(error.to_string()));
+                    let result = result.map(|User { name, uid, gid, groups }| effect::User { name, uid, gid, groups });
                     let _ = answered.send(Event::UserLookedUp { ticket, result });
                 });
             }
@@ -321,6 +322,7 @@ fn launch_request(mut launch: Launch, key: Option<&[u8]>) -> LaunchRequest {
     LaunchRequest {
         container: launch.container.as_str().to_owned(),
         config: launch.config.into(),
+        user: launch.user.map(|effect::User { name, uid, gid, groups }| User { name, uid, gid, groups }),
         environment: launch.environment,
         forked_pid_path: launch.forked_pid_path.map(PathBuf::from),
         task_volumes: launch.task_volumes,

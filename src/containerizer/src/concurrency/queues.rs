@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use tokio::sync::{OwnedSemaphorePermit, watch};
 
@@ -15,6 +15,7 @@ use crate::concurrency::lanes::Lanes;
 use crate::concurrency::mount_points::MountPoints;
 use crate::concurrency::unfinished::Unfinished;
 use crate::container::timeline::{self, Phase, Timeline};
+use crate::host::users::{Lookups, User};
 
 /// How much work of each kind runs at a time: the agent's `--max_concurrent_*` flags.
 #[derive(Debug, Clone, Copy)]
@@ -61,6 +62,7 @@ pub struct Queues {
     calls: Lanes,
     mount_points: MountPoints,
     unfinished: Unfinished,
+    lookups: Lookups,
     layer_downloads: usize,
 }
 
@@ -75,6 +77,7 @@ impl Queues {
             calls: Lanes::new(1),
             mount_points: MountPoints::default(),
             unfinished: Unfinished::default(),
+            lookups: Lookups::default(),
             layer_downloads: limits.layer_downloads,
         })
     }
@@ -89,6 +92,8 @@ pub struct Job {
     cancelled: watch::Sender<bool>,
     /// Of its blocking calls, the oldest first.
     dependencies: watch::Sender<Vec<Dependency>>,
+    /// The user of a launch, once it is found.
+    user: Arc<OnceLock<User>>,
     pub(crate) timeline: Timeline,
 }
 
@@ -133,6 +138,7 @@ impl Job {
             queued: watch::Sender::new(0),
             cancelled: watch::Sender::new(false),
             dependencies: watch::Sender::default(),
+            user: Arc::default(),
             timeline: Timeline::begin(),
         }
     }
@@ -171,6 +177,15 @@ impl Job {
 
     pub(crate) fn calls(&self) -> &Lanes {
         &self.queues.calls
+    }
+
+    pub(crate) fn lookups(&self) -> &Lookups {
+        &self.queues.lookups
+    }
+
+    /// Makes [`known_user`] return this user for the rest of the job.
+    pub(crate) fn set_user(&self, user: User) {
+        self.user.get_or_init(|| user);
     }
 
     /// Runs `work` as a part of this job.
@@ -224,6 +239,13 @@ pub async fn cancelled() {
 /// Whether the caller's job is cancelled.
 pub fn is_cancelled() -> bool {
     JOB.try_with(|job| *job.cancelled.borrow()).unwrap_or(false)
+}
+
+/// The user of the caller's launch, if it has this name. A step that looked the user up again could
+/// hang on a thread that all containers need.
+pub(crate) fn known_user(name: &str) -> Option<User> {
+    let user = JOB.try_with(|job| job.user.get().cloned()).ok()?;
+    user.filter(|user| user.name == name)
 }
 
 /// A key for a queue that is equal for paths on the same file systems.

@@ -50,6 +50,7 @@ impl Containerizer {
         let request = LaunchRequest {
             container: name,
             config: Arc::new(config),
+            user: None,
             environment: BTreeMap::new(),
             forked_pid_path: None,
             task_volumes: Vec::new(),

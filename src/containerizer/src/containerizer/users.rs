@@ -3,11 +3,15 @@
 use tokio::task::JoinHandle;
 
 use crate::Containerizer;
-use crate::host::users::{Ids, look_up};
+use crate::host::users::{User, look_up};
 
 impl Containerizer {
     /// A lookup that hangs delays only other lookups of this user.
-    pub fn look_up_user(&self, name: String, with_groups: bool) -> JoinHandle<Result<Ids, String>> {
+    pub fn look_up_user(
+        &self,
+        name: String,
+        with_groups: bool,
+    ) -> JoinHandle<Result<User, String>> {
         tokio::spawn(self.driver.job().run(look_up(name, with_groups)))
     }
 }

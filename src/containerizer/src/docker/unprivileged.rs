@@ -1,11 +1,11 @@
 //! `--docker_unprivileged`: a container of a user other than root runs as that user, and gets nothing from docker that
 //! would make it root on the host.
 
-use nix::unistd::User;
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{ContainerInfo, Volume};
 
 use super::Settings;
+use crate::files::sandbox;
 
 /// Options of `docker run` that reach nothing outside of the container.
 const HARMLESS: [&str; 18] = [
@@ -34,11 +34,8 @@ pub fn user(settings: &Settings, config: &ContainerConfig) -> Result<Option<Stri
     let Some(name) = config.user.as_deref().filter(|_| settings.unprivileged) else {
         return Ok(None);
     };
-    let user = User::from_name(name)
-        .ok()
-        .flatten()
-        .ok_or_else(|| format!("No such user '{name}'"))?;
-    if user.uid.is_root() {
+    let (uid, gid) = sandbox::ids(name).map_err(|_| format!("No such user '{name}'"))?;
+    if uid == 0 {
         return Ok(None);
     }
     let of_task = config
@@ -53,7 +50,7 @@ pub fn user(settings: &Settings, config: &ContainerConfig) -> Result<Option<Stri
         Some(what) => Err(format!(
             "User '{name}' may not use {what}: the agent runs with --docker_unprivileged"
         )),
-        None => Ok(Some(format!("{}:{}", user.uid, user.gid))),
+        None => Ok(Some(format!("{uid}:{gid}"))),
     }
 }
 

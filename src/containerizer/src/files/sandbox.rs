@@ -10,45 +10,17 @@ use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::Path;
 
 use guards::{Guard, Held};
-use launch::identity::Identity;
 use nix::mount::{MntFlags, umount2};
 use nix::unistd::User;
+
+use crate::concurrency::queues;
 
 /// The directories above an executor's sandbox: `slaves/ID/frameworks/ID/executors/ID/runs`.
 const LEVELS_ABOVE: usize = 7;
 
-/// The user of a container.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Owner<'a> {
-    pub name: &'a str,
-    /// Set if the user needs no lookup.
-    pub known: Option<&'a Identity>,
-}
-
-impl<'a> Owner<'a> {
-    pub fn new(name: Option<&'a str>, known: Option<&'a Identity>) -> Option<Owner<'a>> {
-        name.map(|name| Owner { name, known })
-    }
-
-    fn ids(self) -> Result<(u32, u32), String> {
-        self.known.map_or_else(|| ids(self.name), |known| Ok((known.uid, known.gid)))
-    }
-
-    /// See [`chown_to_user`].
-    pub fn give(self, path: &Path) -> Result<(), String> {
-        let (uid, gid) = self.ids()?;
-        std::os::unix::fs::lchown(path, Some(uid), Some(gid)).map_err(|error| stout::strerror(&error))
-    }
-
-    /// The variable that spares a helper program the lookup.
-    pub fn variable(self) -> Option<(String, String)> {
-        self.known.map(|known| known.variable(self.name))
-    }
-}
-
 /// Lets the container's user open these pipes by name, such as `/dev/stdout`. After a failure, they still work as descriptors.
-pub(crate) fn give_pipes(pipes: &[BorrowedFd<'_>], user: Option<Owner<'_>>) {
-    let Some(Ok((uid, _))) = user.map(Owner::ids) else { return };
+pub(crate) fn give_pipes(pipes: &[BorrowedFd<'_>], user: Option<&str>) {
+    let Some(Ok((uid, _))) = user.map(ids) else { return };
     for pipe in pipes {
         let _ = fchown(pipe, Some(uid), None);
     }
@@ -57,11 +29,15 @@ pub(crate) fn give_pipes(pipes: &[BorrowedFd<'_>], user: Option<Owner<'_>>) {
 /// Gives a path, not what is below it, to a user and the user's group. The error is upstream's text after
 /// `Failed to chown ...: `.
 pub fn chown_to_user(path: &Path, user: &str) -> Result<(), String> {
-    Owner { name: user, known: None }.give(path)
+    let (uid, gid) = ids(user)?;
+    std::os::unix::fs::lchown(path, Some(uid), Some(gid)).map_err(|error| stout::strerror(&error))
 }
 
-/// A user's number, and that of its group.
+/// A user's number, and that of its group. Blocks, unless this is the user of the caller's launch.
 pub fn ids(user: &str) -> Result<(u32, u32), String> {
+    if let Some(known) = queues::known_user(user) {
+        return Ok((known.uid, known.gid));
+    }
     let found = User::from_name(user).map_err(|errno| errno.desc().to_owned())?;
     let found = found.ok_or_else(|| format!("No such user '{user}'"))?;
     Ok((found.uid.as_raw(), found.gid.as_raw()))
@@ -155,20 +131,15 @@ pub fn detach(wanted: impl Fn(&Path) -> bool) -> io::Result<()> {
 /// Makes a directory that only its owner and the owner's group can look into, and gives it to `user`. The error is
 /// upstream's text.
 pub fn make(directory: &Path, user: Option<&str>) -> Result<(), String> {
-    make_for(directory, Owner::new(user, None))
-}
-
-/// See [`make`].
-pub(crate) fn make_for(directory: &Path, user: Option<Owner<'_>>) -> Result<(), String> {
     let failed = |what: &'static str| move |error| format!("Failed to {what} directory: {}", stout::strerror(&error));
-    let not_given = |error: String| format!("Failed to chown directory to '{}': {error}", user.map_or("", |user| user.name));
+    let not_given = |error: String| format!("Failed to chown directory to '{}': {error}", user.unwrap_or_default());
     let (outermost, nested) = split(directory);
     // No task can write above the outermost sandbox.
     std::fs::create_dir_all(outermost.parent().unwrap_or(outermost)).map_err(failed("create"))?;
     if let Some(runs) = outermost.parent().filter(|parent| parent.ends_with("runs")) {
         runs.ancestors().take(LEVELS_ABOVE).try_for_each(crate::files::umask::repair).map_err(failed("chmod"))?;
     }
-    let owner = user.map(Owner::ids).transpose().map_err(not_given)?;
+    let owner = user.map(ids).transpose().map_err(not_given)?;
     let outermost = std::fs::create_dir_all(outermost).and_then(|()| Held::trusted(outermost)).map_err(failed("create"))?;
     let made = outermost.make_directories(nested).map_err(failed("create"))?;
     let uid = owner.map_or_else(|| nix::unistd::geteuid().as_raw(), |(uid, _)| uid);
@@ -242,12 +213,7 @@ impl Output {
 
 /// Creates the files if they are not there and opens them.
 pub fn open(directory: &Path, user: Option<&str>) -> Result<Output, String> {
-    open_for(directory, Owner::new(user, None))
-}
-
-/// See [`open`].
-pub(crate) fn open_for(directory: &Path, user: Option<Owner<'_>>) -> Result<Output, String> {
-    let owner = user.map(|user| (user.name, user.ids()));
+    let owner = user.map(|user| (user, ids(user)));
     let [stdout, stderr] = ["stdout", "stderr"].map(|name| {
         let path = directory.join(name);
         let file = hold(directory)

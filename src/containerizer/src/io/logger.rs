@@ -166,21 +166,9 @@ impl Logger {
 
     /// What the container's standard output and error are to be. Blocks, on a thread of the runtime.
     pub(crate) fn open(&self, agent: &crate::Config, config: &ContainerConfig, id: &ContainerId, logging: &Logging) -> Result<Output, String> {
-        self.open_for(sandbox::Owner::new(config.user.as_deref(), None), agent, config, id, logging)
-    }
-
-    /// See [`Logger::open`]. `owner` is the user of `config`.
-    pub(crate) fn open_for(
-        &self,
-        owner: Option<sandbox::Owner<'_>>,
-        agent: &crate::Config,
-        config: &ContainerConfig,
-        id: &ContainerId,
-        logging: &Logging,
-    ) -> Result<Output, String> {
         // Made here in any case: they are there from the beginning, and belong to the user.
-        let files = sandbox::open_for(Path::new(&config.directory), owner)?;
-        let reader = Reader { agent, config, owner, failure: &logging.failure };
+        let files = sandbox::open(Path::new(&config.directory), config.user.as_deref())?;
+        let reader = Reader { agent, config, failure: &logging.failure };
         match self {
             Self::Sandbox => Ok(files),
             Self::Logrotate(flags) => flags.open(&reader),
@@ -259,7 +247,7 @@ impl LogrotateFlags {
         };
 
         let mut environment = process::helper_environment();
-        environment.extend(reader.owner.and_then(sandbox::Owner::variable));
+        environment.extend(crate::host::users::variable(config.user.as_deref()));
         // For the helper of Apache Mesos.
         environment.insert("LIBPROCESS_IP".to_owned(), "127.0.0.1".to_owned());
         environment.insert("LIBPROCESS_NUM_WORKER_THREADS".to_owned(), self.programs.libprocess_num_worker_threads.to_string());

@@ -18,7 +18,7 @@ use proto::mesos::task_status::Reason;
 use tokio::sync::watch;
 
 use crate::host::process::{Handle, Leader, bears_name};
-use crate::files::sandbox::{Output, Owner, give_pipes};
+use crate::files::sandbox::{Output, chown_to_user, give_pipes};
 use crate::host::spawn::Command;
 use crate::files::{checkpoint, paths};
 use crate::Config;
@@ -65,7 +65,7 @@ struct Wires {
     switchboard: Vec<OwnedFd>,
 }
 
-fn pipes(user: Option<Owner<'_>>) -> std::io::Result<Wires> {
+fn pipes(user: Option<&str>) -> std::io::Result<Wires> {
     let (stdin, to) = std::io::pipe()?;
     let (out, stdout) = std::io::pipe()?;
     let (err, stderr) = std::io::pipe()?;
@@ -75,7 +75,7 @@ fn pipes(user: Option<Owner<'_>>) -> std::io::Result<Wires> {
     Ok(Wires { container, switchboard: vec![to.into(), out.into(), err.into()] })
 }
 
-fn terminal(user: Option<Owner<'_>>) -> Result<Wires, String> {
+fn terminal(user: Option<&str>) -> Result<Wires, String> {
     use nix::fcntl::OFlag;
     let failed = |what: &str, errno: nix::errno::Errno| format!("Failed to {what}: {}", errno.desc());
     let master = posix_openpt(OFlag::O_RDWR | OFlag::O_NOCTTY | OFlag::O_CLOEXEC)
@@ -84,7 +84,7 @@ fn terminal(user: Option<Owner<'_>>) -> Result<Wires, String> {
     unlockpt(&master).map_err(|errno| failed("unlock the slave pseudo terminal", errno))?;
     grantpt(&master).map_err(|errno| failed("grant the slave pseudo terminal", errno))?;
     if let Some(user) = user {
-        user.give(Path::new(&path))
+        chown_to_user(Path::new(&path), user)
             .map_err(|error| format!("Failed to chown the slave pseudo terminal: {error}"))?;
     }
     let open = || {
@@ -103,7 +103,6 @@ impl Switchboard {
         settings: &Config,
         runtime: &Path,
         config: &ContainerConfig,
-        owner: Option<Owner<'_>>,
         output: &Output,
     ) -> Result<(Switchboard, ContainerIo), String> {
         let directory = runtime.join(paths::SWITCHBOARD);
@@ -117,18 +116,19 @@ impl Switchboard {
         // First the socket, by which a later agent finds a process whose ID was not written.
         let socket = new_socket();
         record(paths::SOCKET, &socket)?;
-        let (switchboard, io) = Switchboard::spawn(settings, config, owner, output, socket)?;
+        let (switchboard, io) = Switchboard::spawn(settings, config, output, socket)?;
         record(paths::PID, &switchboard.pid.to_string()).inspect_err(|_| switchboard.signal(Signal::SIGKILL))?;
         Ok((switchboard, io))
     }
 
     /// As [`Switchboard::start`], but a later agent cannot take it over.
     pub fn start_unrecorded(settings: &Config, config: &ContainerConfig, output: &Output) -> Result<(Switchboard, ContainerIo), String> {
-        Switchboard::spawn(settings, config, Owner::new(config.user.as_deref(), None), output, new_socket())
+        Switchboard::spawn(settings, config, output, new_socket())
     }
 
-    fn spawn(settings: &Config, config: &ContainerConfig, owner: Option<Owner<'_>>, output: &Output, socket: String) -> Result<(Switchboard, ContainerIo), String> {
+    fn spawn(settings: &Config, config: &ContainerConfig, output: &Output, socket: String) -> Result<(Switchboard, ContainerIo), String> {
         let tty = config.container_info.as_ref().is_some_and(|info| info.tty_info.is_some());
+        let owner = config.user.as_deref();
         let wires = if tty {
             terminal(owner)?
         } else {

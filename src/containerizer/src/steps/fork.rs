@@ -5,18 +5,17 @@ use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use launch::identity::Identity;
 use proto::json::{Json, Sorted};
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 
 use crate::concurrency::blocking;
 use crate::container::id::log_step;
 use crate::container::{Container, Launch, LaunchRequest};
-use crate::files::sandbox::Owner;
 use crate::files::{checkpoint, paths, runtime_dir};
 use crate::host::launcher::Launcher;
 use crate::host::process::{self, Handle};
 use crate::host::spawn::Command;
+use crate::host::users;
 use crate::io::switchboard::{self, ContainerIo, Switchboard};
 use crate::provisioner::Program;
 use crate::secrets::launch_record::ResolvedVariables;
@@ -46,7 +45,6 @@ pub async fn run(
         container: launch.container.clone(),
         request: launch.request.clone(),
         parent: parent.and_then(|parent| parent.pid()),
-        identity: launch.identity.clone(),
         programs: Arc::clone(&launch.programs),
     };
     let (resolved, isolated) = (
@@ -88,7 +86,6 @@ struct Fork {
     container: Container,
     request: LaunchRequest,
     parent: Option<i32>,
-    identity: Option<Identity>,
     programs: Arc<[Program]>,
 }
 
@@ -157,12 +154,10 @@ impl Fork {
     fn open_io(&mut self) -> Result<ContainerIo, String> {
         let (agent, config) = (&self.agent, &self.request.config);
         crate::steps::guard_notes::write(agent, config);
-        let owner = Owner::new(config.user.as_deref(), self.identity.as_ref());
         let (id, logging) = (&self.container.id, &self.container.logging);
-        let output = agent.logger.open_for(owner, agent, config, id, logging)?;
+        let output = agent.logger.open(agent, config, id, logging)?;
         if switchboard::is_needed(config) {
-            let (switchboard, io) =
-                Switchboard::start(agent, &self.runtime, config, owner, &output)?;
+            let (switchboard, io) = Switchboard::start(agent, &self.runtime, config, &output)?;
             self.container.switchboard = Some(switchboard);
             return Ok(io);
         }
@@ -202,8 +197,7 @@ impl Fork {
             );
         }
         environment.extend(confinement::variables(config));
-        let owner = Owner::new(info.user.as_deref(), self.identity.as_ref());
-        environment.extend(owner.and_then(Owner::variable));
+        environment.extend(users::variable(info.user.as_deref()));
         environment.extend(launch_info::orphan_flags(config, id.parent.is_some()));
         let in_image = config.rootfs.is_some() || enters_mounts;
         let helper = in_image

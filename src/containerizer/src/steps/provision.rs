@@ -8,19 +8,19 @@ use proto::mesos::slave::container_config::Docker;
 use proto::mesos::slave::{ContainerClass, ContainerConfig};
 
 use crate::concurrency::blocking::{self, Dependency};
-use crate::concurrency::queues;
+use crate::concurrency::queues::{self, Job};
 use crate::container::Launch;
 use crate::container::id::log_step;
 use crate::files::runtime_dir::{self, launched_with};
 use crate::files::sandbox;
-use crate::host::users;
+use crate::host::users::{self, User};
 use crate::provisioner::Provisioner;
 use crate::steps::{capability_notes, session_user};
 use crate::{Config, hooks, secrets};
 
-/// Waits until the lookup of a nested container's user returns. The steps repeat it, and report
-/// its errors, but they would wait on threads that all containers need. The helper would wait for
-/// the groups while its task counts as running.
+/// Looks up the user of a nested or standalone container for all later steps. They would wait on
+/// threads that all containers need, and the helper would wait for the groups while its task counts
+/// as running. After an error, the steps repeat the lookup, and report their own.
 async fn await_user(runtime: &Path, launch: &Launch) -> Result<(), String> {
     let config = &launch.request.config;
     // A check must not queue behind the lookups of launches.
@@ -40,7 +40,10 @@ async fn await_user(runtime: &Path, launch: &Launch) -> Result<(), String> {
     tokio::select! {
         biased;
         () = queues::cancelled() => Err("Container destroyed while looking up its user".to_owned()),
-        _ = users::look_up(user, true) => Ok(()),
+        found = users::look_up(user, true) => {
+            found.into_iter().for_each(|user| Job::current().set_user(user));
+            Ok(())
+        }
     }
 }
 
@@ -66,16 +69,15 @@ pub async fn nested_sandbox(
             config.user.clone_from(&parent_user);
         }
         let is_session = config.container_class() == ContainerClass::Debug;
-        let identity = config
-            .user
-            .as_deref()
-            .filter(|_| is_session)
-            .and_then(|user| session_user::find(user, parent_user.as_deref(), parent_pid));
+        if let Some(name) = config.user.as_deref().filter(|_| is_session)
+            && let Some(found) = session_user::find(name, parent_user.as_deref(), parent_pid)
+        {
+            Job::current().set_user(User::with_groups(name, found));
+        }
 
         config.executor_info =
             launched_with(&runtime, id.root()).and_then(|root| root.executor_info);
-        let owner = sandbox::Owner::new(config.user.as_deref(), identity.as_ref());
-        sandbox::make_for(&directory, owner).map_err(|error| {
+        sandbox::make(&directory, config.user.as_deref()).map_err(|error| {
             format!(
                 "Failed to create nested sandbox '{}': {error}",
                 directory.display()
@@ -83,9 +85,9 @@ pub async fn nested_sandbox(
         })?;
         config.directory = directory.to_string_lossy().into_owned();
         runtime_dir::forget_earlier_use(&runtime_dir::of(&runtime, &id))?;
-        Ok::<_, String>((Arc::from(config), identity))
+        Ok::<_, String>(Arc::<ContainerConfig>::from(config))
     };
-    (launch.request.config, launch.identity) = blocking::run(Dependency::Local, complete).await??;
+    launch.request.config = blocking::run(Dependency::Local, complete).await??;
     Ok(())
 }
 
@@ -105,6 +107,8 @@ pub async fn run(
             &mut request.environment,
         )
         .await?;
+    } else if id.parent.is_none() {
+        await_user(&agent.runtime_dir, launch).await?;
     }
     launch.resolved = secrets::resolve(agent, &id, &launch.request.config, false)
         .await?

@@ -69,6 +69,7 @@ async fn open(agent: &Arc<Config>, executor: &Container, tasks: &[&TaskRequest])
         let Ok(user) = users::look_up(name, false).await else {
             continue;
         };
+        let user = (user.uid, user.gid);
 
         for (held, part) in written {
             let mut known = volumes.iter_mut();

@@ -141,7 +141,7 @@ impl World {
         let was_paused = self.process(node).paused_until > began;
         let is_limited = match wait {
             None => false,
-            Some(Wait::UserLookup) => !self.had_slow_answers_after(agent, began),
+            Some(Wait::UserLookup) => true,
             Some(Wait::EarlierWrite) => is_disk_alone && !has_progress,
             Some(Wait::Sandbox | Wait::Delivery) => is_disk_alone,
         };

@@ -1,6 +1,7 @@
 //! The model of an agent's user lookups, and the scenario line `slow-lookups`.
 
 use agent_core::Event;
+use agent_core::effect::User;
 use agent_core::ids::Ticket;
 
 use crate::test_worlds::Words;
@@ -40,12 +41,6 @@ impl World {
         }
     }
 
-    /// Whether waiting lookups may have been answered since then, which lets later ones wait on.
-    pub fn had_slow_answers_after(&self, agent: usize, since: u64) -> bool {
-        let mut outages = self.agents[agent].lookup_outages.iter();
-        outages.any(|outage| outage.until + SECOND > since && outage.until <= self.now)
-    }
-
     /// The start of the earliest outage that ended within the period.
     pub fn start_of_outage_that_ended(&self, agent: usize, from: u64, to: u64) -> Option<u64> {
         let mut outages = self.agents[agent].lookup_outages.iter();
@@ -55,7 +50,13 @@ impl World {
 
     /// Carries out `Effect::LookUpUser`.
     pub fn look_up_user(&mut self, agent: usize, ticket: Ticket, name: &str) {
-        let (mut delay, mut result) = (0, Ok((1000, 1000)));
+        let user = User {
+            name: name.to_owned(),
+            uid: 1000,
+            gid: 1000,
+            groups: None,
+        };
+        let (mut delay, mut result) = (0, Ok(user));
         let mut outages = self.agents[agent].lookup_outages.iter();
         let outage = outages.rfind(|outage| outage.user == name);
         if let Some(outage) = outage.filter(|outage| outage.until > self.now) {

@@ -76,6 +76,7 @@ impl Agent {
             environment: self.executor_environment(framework, executor),
             forked_pid_path: executor.checkpoint.then(|| paths::forked_pid(&self.meta_dir, &executor.run)),
             config: Box::new(config),
+            user: None,
             task_volumes: task_volumes.to_proto(),
         })
     }

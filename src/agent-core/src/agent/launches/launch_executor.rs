@@ -222,7 +222,7 @@ impl Agent {
             executor.directory
         );
         let launch = self.prepare_launch(framework, &executor, pending);
-        let request = Arc::new(LaunchRequest { launch, user: None, launch_executor: pending.launch_executor });
+        let request = Arc::new(LaunchRequest { launch, launch_executor: pending.launch_executor });
         let user = executor.user.clone();
         let state = if user.is_some() { LaunchState::LookingUp } else { LaunchState::Queued };
         executor.launch = state(Arc::clone(&request));

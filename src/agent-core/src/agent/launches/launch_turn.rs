@@ -84,7 +84,7 @@ impl Agent {
             .is_some_and(|framework| framework.checkpoint());
         let mut writes = vec![Write::Sandbox {
             run: run.clone(),
-            user: request.user.clone(),
+            user: request.launch.user.clone(),
         }];
         if checkpoint {
             writes.push(Write::Executor {

@@ -3,8 +3,8 @@
 //! A lookup may ask a directory service, and take any time. It therefore holds nothing that other
 //! launches or writes need. Tasks wait in their executor's queue, where a KILL finds them.
 //!
-//! No answer is remembered: each launch gets one that was requested after it arrived. A slow
-//! directory service answers a queue of lookups, so the timeout counts from its last answer.
+//! No answer is remembered: each launch gets one that was given after it arrived. The launch takes
+//! that answer to its container, so that nothing waits for the directory service again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,10 +17,9 @@ use crate::agent::Agent;
 use crate::effect::{Effect, Launch, User};
 use crate::ids::{ContainerId, Ticket};
 use crate::state::{Executor, LaunchRequest, LaunchState};
-use crate::time::Time;
 use crate::timers::{Timer, TimerId};
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 struct Query {
     name: String,
     with_groups: bool,
@@ -38,8 +37,6 @@ struct Lookup {
 pub(in crate::agent) struct Lookups {
     /// The unanswered ones, oldest first.
     open: BTreeMap<Ticket, Lookup>,
-    /// Until when each query's last success protects its open lookups from their timeout.
-    progress: BTreeMap<Query, Time>,
 }
 
 /// A local user's groups can come from the directory service too. Without this wait, its executor
@@ -75,38 +72,30 @@ impl Agent {
     pub(in crate::agent) fn user_looked_up(
         &mut self,
         ticket: Ticket,
-        result: Result<(u32, u32), String>,
+        result: Result<User, String>,
     ) {
         let Some(query) = self.lookups.open.get(&ticket).map(|one| one.query.clone()) else {
             return;
         };
 
-        let name = query.name.clone();
         match result {
-            Ok((uid, gid)) => self.user_found(ticket, query, &User { name, uid, gid }),
-            Err(error) => self.user_not_found(ticket, &name, &error),
+            Ok(user) => self.user_found(ticket, &query, &user),
+            Err(error) => self.user_not_found(ticket, &query.name, &error),
         }
     }
 
     /// The answer also serves the user's earlier launches. They thus keep their order, and do not
     /// depend on a connection to the directory that has died.
-    fn user_found(&mut self, ticket: Ticket, query: Query, user: &User) {
+    fn user_found(&mut self, ticket: Ticket, query: &Query, user: &User) {
         let earlier = self.lookups.open.range(..=ticket);
-        let served = earlier.filter(|(_, lookup)| lookup.query == query);
+        let served = earlier.filter(|(_, lookup)| lookup.query == *query);
         let served: Vec<Ticket> = served.map(|(ticket, _)| *ticket).collect();
 
-        let (now, progress) = (self.now, &mut self.lookups.progress);
-        progress.retain(|_, until| *until > now);
-        progress.insert(query, now + LAUNCH_TIMEOUT);
-
         for ticket in served {
-            let Some((executor, request)) = self.end_lookup(ticket) else {
+            let Some((executor, mut request)) = self.end_lookup(ticket) else {
                 continue;
             };
-            let request = Arc::new(LaunchRequest {
-                user: Some(user.clone()),
-                ..Arc::unwrap_or_clone(request)
-            });
+            Arc::make_mut(&mut request).launch.user = Some(user.clone());
             if let Some(executor) = self.executor_of_container_mut(&executor.container) {
                 executor.launch = LaunchState::Queued(Arc::clone(&request));
             }
@@ -132,15 +121,6 @@ impl Agent {
     }
 
     pub(in crate::agent) fn user_lookup_timed_out(&mut self, ticket: Ticket) {
-        if let Some(lookup) = self.lookups.open.get_mut(&ticket)
-            && let Some(until) = self.lookups.progress.get(&lookup.query)
-            && *until > self.now
-        {
-            let (left, timer) = (until.since(self.now), Timer::UserLookup(ticket));
-            lookup.timer = self.timers.count_down(self.now, left, timer);
-            return;
-        }
-
         let Some((executor, request)) = self.end_lookup(ticket) else {
             return;
         };

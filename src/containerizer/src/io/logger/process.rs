@@ -99,7 +99,6 @@ pub(super) fn helper_environment() -> BTreeMap<String, String> {
 pub(super) struct Reader<'a> {
     pub agent: &'a crate::Config,
     pub config: &'a ContainerConfig,
-    pub owner: Option<sandbox::Owner<'a>>,
     pub failure: &'a Failure,
 }
 
@@ -138,7 +137,7 @@ impl Reader<'_> {
         inherit: &[RawFd],
     ) -> io::Result<File> {
         let (reader, writer) = io::pipe()?;
-        sandbox::give_pipes(&[writer.as_fd()], self.owner);
+        sandbox::give_pipes(&[writer.as_fd()], self.config.user.as_deref());
         let null = File::options().write(true).open("/dev/null")?;
         let standard = [
             reader.as_raw_fd(),
