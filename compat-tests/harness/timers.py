@@ -8,10 +8,10 @@ import os
 from collections.abc import Mapping
 
 FLAG = "executor_reregistration_timeout"
-#: Ours stops waiting when every executor is back or gone, but Apache's agent waits all of its time.
-#: An HTTP executor pauses for up to half of the value with which it was launched. So Apache's value
-#: must be well above half of ours, and a first start keeps the default of 2 s.
-AFTER_RESTART = {"ours": "8secs", "upstream": "6secs"}
+#: Ours waits for 15 s by default, and stops when every executor is back or gone. Apache's agent
+#: waits all of its time. An HTTP executor pauses for up to half of the value with which it was
+#: launched, so a first start keeps the default of 2 s.
+UPSTREAM_AFTER_RESTART = "6secs"
 
 
 def for_restart(
@@ -23,9 +23,4 @@ def for_restart(
         return {}
     if FLAG in flags or f"MESOS_{FLAG.upper()}" in environment:
         return {}
-
-    # With TLS, the default of ours is the maximum.
-    switches = [environment.get(name) for name in ("LIBPROCESS_SSL_ENABLED", "SSL_ENABLED")]
-    if kind == "ours" and {"1", "true"} & set(switches):
-        return {}
-    return {FLAG: AFTER_RESTART[kind]}
+    return {FLAG: UPSTREAM_AFTER_RESTART} if kind == "upstream" else {}

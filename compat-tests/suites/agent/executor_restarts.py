@@ -191,6 +191,22 @@ def test_a_check_times_out_for_its_own_delay_but_not_for_the_agents(start):
 
 
 @pytest.mark.timed
+@pytest.mark.ours_only("1.11.0 waits for two seconds")
+def test_a_restart_with_default_flags_keeps_the_task_of_a_slow_executor(start):
+    pods = start()
+    pods.batch.start("web", "exec sleep 1000")
+    (executor,) = hung.freeze(pods.agent, "web")
+    pods.agent.kill()
+    pods.agent.start(wait=False)
+    eventually(lambda: "Sending reconnect request" in pods.agent.log(), 30, "the agent waits")
+    time.sleep(3)  # The executor is slower than the flag's default.
+    os.kill(executor, signal.SIGCONT)
+    pods.agent.wait_registered()
+    pods.kill("web")
+    assert pods.reaches("web", "TASK_KILLED")["source"] == "SOURCE_EXECUTOR"
+
+
+@pytest.mark.timed
 @pytest.mark.ours_only("1.11.0 kills executors whose responses it has not read")
 def test_a_pause_of_a_restarted_agent_kills_no_executor(start):
     pods = start(executor_reregistration_timeout="2secs")

@@ -84,9 +84,6 @@ def test_the_metric_follows_the_files_of_the_executors_certificate(daemons, tmp_
     (tmp_path / "executor.pem").unlink()
     assert executors_days_left() is None
 
-    # With TLS, the agent waits longer than the flag's default.
-    assert http.get_json(agent.address, "/flags")["flags"]["executor_reregistration_timeout"] == "15secs"
-
 
 @pytest.mark.needs("mesos-execute")
 def test_a_scheduler_connects_with_its_renewed_certificate(daemons, tmp_path):

@@ -32,7 +32,8 @@ stout::flags! {
         /// Time in the queues of the `--max_concurrent_*` flags does not count.
         executor_registration_timeout: Duration = Duration::from_mins(1), Implemented;
         /// Time that executors have to reregister after an agent restart; at most 15secs.
-        /// If the flag is not set, an agent with TLS waits for 15secs.
+        /// If the flag is not set, the agent waits for 15secs, and the default only sets
+        /// how often executors retry.
         /// The agent reregisters with the master then, or as soon as all are back.
         executor_reregistration_timeout: Duration = Duration::from_secs(2), Implemented,
             check short_reregistration_timeout;

@@ -239,7 +239,7 @@ impl Services<'_> {
                 .as_ref()
                 .map(|socket| ("domain_socket_location".to_owned(), socket.path.clone())),
         );
-        let timeout = super::start::reregistration_timeout(self.flags, self.node);
+        let timeout = super::start::reregistration_timeout(self.flags);
         effective.insert(
             "executor_reregistration_timeout".to_owned(),
             timeout.to_string(),

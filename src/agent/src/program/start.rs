@@ -96,7 +96,7 @@ async fn run_phases(
         .map(|ip| ip.to_string())
         .or(config.libprocess_ip);
     config.domain_socket = socket.as_ref().map(|socket| socket.path.clone());
-    config.executor_reregistration_timeout = reregistration_timeout(flags, &node);
+    config.executor_reregistration_timeout = reregistration_timeout(flags);
     decorate(&mut config, &hooks).await?;
     machine
         .kernel
@@ -177,14 +177,14 @@ async fn run_phases(
     })
 }
 
-/// After a restart, all executors share the CPUs for their TLS handshakes, which can take longer
-/// than the flag's default. Executors still retry as often as that default requires, so that their
-/// tasks survive a rollback.
-pub(super) fn reregistration_timeout(flags: &Loaded<AgentFlags>, node: &Node) -> stout::Duration {
-    if node.config().tls.enabled && !flags.is_given("executor_reregistration_timeout") {
-        agent_core::config::MAX_EXECUTOR_REREGISTRATION_TIMEOUT
-    } else {
+/// On a busy machine, a healthy executor can need longer than the flag's default. The longer wait
+/// costs nothing once all are back. Executors still retry as often as that default requires, so
+/// that their tasks survive a rollback.
+pub(super) fn reregistration_timeout(flags: &Loaded<AgentFlags>) -> stout::Duration {
+    if flags.is_given("executor_reregistration_timeout") {
         flags.executors.executor_reregistration_timeout
+    } else {
+        agent_core::config::MAX_EXECUTOR_REREGISTRATION_TIMEOUT
     }
 }
 
