@@ -1,4 +1,4 @@
-"""A restarted agent stops its orphaned Docker containers before it starts new executors."""
+"""An agent stops its orphaned Docker containers before it takes a new ID or starts executors."""
 
 import shutil
 import uuid
@@ -31,9 +31,10 @@ def phase(site, task):
     return next(((listed.get("launch_phase") or {}).get("phase") for listed in tasks if listed["id"] == task), None)
 
 
-def test_a_new_task_starts_only_after_the_orphan_has_ended(target, tmp_path):
+def test_an_agent_without_an_id_registers_only_after_the_orphan_has_ended(target, tmp_path):
     start_orphan(tmp_path, "sleep 5; echo ended >/data/state")
     with linux_agent(None, target, docker_stop_timeout="60secs", **DOCKER) as site:
+        assert (tmp_path / "state").exists()
         assert site.run(f"cat {tmp_path}/state") == "ended\n"
 
 
@@ -67,9 +68,11 @@ def test_running_orphans_stop_first_and_together_and_delay_only_new_executors(tm
 
 
 @long
-def test_the_wait_for_an_orphan_does_not_count_against_the_registration_timeout(target, tmp_path):
-    start_orphan(tmp_path, "sleep 30; echo ended >/data/state")
-    with linux_agent(None, target, docker_stop_timeout="60secs", executor_registration_timeout="15secs", **DOCKER) as site:
+@ours_only
+def test_the_wait_for_an_orphan_does_not_count_against_the_registration_timeout(tmp_path):
+    with linux_agent(None, docker_stop_timeout="60secs", executor_registration_timeout="15secs", **DOCKER) as site:
+        start_orphan(tmp_path, "sleep 30; echo ended >/data/state")
+        site.restart()
         assert site.run(f"cat {tmp_path}/state") == "ended\n"
 
 

@@ -288,6 +288,8 @@ pub enum Effect {
     RecoverContainers {
         /// All runs that have no sentinel.
         containers: Vec<RecoverableContainer>,
+        /// Whether the answer waits, for a limited time, until the unknown ones have stopped.
+        awaits_orphans: bool,
     },
     /// Starts a container; answered by `ContainerLaunched`.
     Launch(Box<Launch>),

@@ -1,7 +1,7 @@
-//! The orphans that new executors wait for.
+//! The orphans that new executors wait for, and so does the registration of an agent without an ID.
 //!
-//! An orphan's tasks are reported as ended while it is still being stopped. Their framework may launch them again at once, and
-//! two copies would then use the same ports and data.
+//! Once an orphan's tasks are reported as ended, their framework may launch them again at once. If the orphan is still being
+//! stopped, two copies would then use the same ports and data.
 
 use std::collections::BTreeSet;
 
@@ -22,6 +22,10 @@ impl Orphans {
     /// A Docker daemon that does not answer delays only its own containers.
     pub fn delay(&self, runtime: Runtime) -> bool {
         !self.running.is_empty() || self.is_searching && runtime == Runtime::Docker
+    }
+
+    pub fn may_run(&self) -> bool {
+        !self.running.is_empty() || self.is_searching
     }
 
     pub fn add(&mut self, ids: Vec<String>, effects: &mut Vec<Effect>) {

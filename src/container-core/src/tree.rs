@@ -41,6 +41,11 @@ impl Containers {
             .is_some_and(|container| container.waits_for(&self.orphans))
     }
 
+    /// Whether orphans may still run. This is false at the latest when their timer has expired.
+    pub fn awaits_orphans(&self) -> bool {
+        self.orphans.may_run()
+    }
+
     pub fn take_effects(&mut self) -> Vec<Effect> {
         std::mem::take(&mut self.out.effects)
     }

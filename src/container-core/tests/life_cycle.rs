@@ -346,6 +346,28 @@ fn a_search_for_orphans_delays_only_docker_and_not_for_ever() {
 }
 
 #[test]
+fn orphans_are_awaited_from_the_search_until_they_stop_or_their_time_is_over() {
+    for stops in [true, false] {
+        let mut d = Driver::default();
+        assert!(!d.0.awaits_orphans());
+        d.handle(Event::OrphanSearchStarted);
+        assert!(d.0.awaits_orphans());
+
+        d.find_orphans(&["a"], Runtime::Docker, Process::Running);
+        d.handle(Event::OrphanSearchFinished);
+        d.handle(Event::OrphanTimerExpired);
+        assert!(d.0.awaits_orphans());
+
+        if stops {
+            d.done("a", Step::Kill);
+        } else {
+            d.handle(Event::OrphanTimerExpired);
+        }
+        assert!(!d.0.awaits_orphans());
+    }
+}
+
+#[test]
 fn orphans_that_are_found_late_get_their_whole_time_and_no_more() {
     let mut d = Driver::default();
     d.handle(Event::OrphanSearchStarted);

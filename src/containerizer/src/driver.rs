@@ -143,6 +143,8 @@ pub(crate) struct Driver {
     notices: mpsc::UnboundedSender<Notice>,
     started: Instant,
     table: Mutex<Table>,
+    /// Follows [`Containers::awaits_orphans`].
+    awaits_orphans: watch::Sender<bool>,
 }
 
 impl std::fmt::Debug for Driver {
@@ -170,6 +172,7 @@ impl Driver {
             notices,
             started: Instant::now(),
             table: Mutex::default(),
+            awaits_orphans: watch::Sender::default(),
         })
     }
 
@@ -202,7 +205,14 @@ impl Driver {
         for effect in table.core.take_effects() {
             self.carry_out(&mut table, effect);
         }
+        self.awaits_orphans
+            .send_replace(table.core.awaits_orphans());
         result
+    }
+
+    pub async fn await_orphans(&self) {
+        let mut awaits = self.awaits_orphans.subscribe();
+        let _ = awaits.wait_for(|awaits| !awaits).await;
     }
 
     pub fn handle(self: &Arc<Self>, event: Event) {

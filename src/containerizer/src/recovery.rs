@@ -57,6 +57,11 @@ impl Containerizer {
         }
         Ok(())
     }
+
+    /// Returns when the orphans that [`Self::recover`] ends have stopped, or their time is over.
+    pub async fn await_orphans(&self) {
+        self.driver.await_orphans().await;
+    }
 }
 
 /// The isolators recover before the core does, because the core starts cleanups. Blocks.

@@ -304,7 +304,7 @@ impl World {
                 let user = User { name, uid: 1000, gid: 1000, groups: None };
                 vec![Event::UserLookedUp { ticket, result: Ok(user) }]
             }
-            Effect::RecoverContainers { containers } => {
+            Effect::RecoverContainers { containers, .. } => {
                 let mut events = vec![Event::ContainersRecovered { result: Ok(()) }];
                 let dead = containers.into_iter().filter(|c| !self.containers.contains_key(&c.container));
                 events.extend(dead.map(|c| Event::ContainerExited { container: c.container, termination: None }));

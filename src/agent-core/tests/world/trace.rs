@@ -74,7 +74,7 @@ pub fn line(effect: &Effect, names: &mut Names, log: bool) -> Option<String> {
             format!("store {}", writes.join(", "))
         }
         Effect::LookUpUser { name, .. } => format!("look-up-user {name}"),
-        Effect::RecoverContainers { containers } => {
+        Effect::RecoverContainers { containers, .. } => {
             let list: Vec<String> = containers
                 .iter()
                 .map(|c| format!("{}(pid {:?})", names.container(c.container.as_str()), c.forked_pid))

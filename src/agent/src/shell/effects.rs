@@ -61,7 +61,7 @@ impl Shell {
                     let _ = answered.send(Event::UserLookedUp { ticket, result });
                 });
             }
-            Effect::RecoverContainers { containers } => self.recover_containers(containers),
+            Effect::RecoverContainers { containers, awaits_orphans } => self.recover_containers(containers, awaits_orphans),
             Effect::RecoverHistory { slave, frameworks } => {
                 let (history, sandboxes) = (self.history.clone(), self.old_sandboxes.clone());
                 self.elsewhere(move || Event::HistoryRecovered(history.read(&slave, frameworks, &sandboxes)));
@@ -206,7 +206,7 @@ impl Shell {
         let _ = answer.send(response);
     }
 
-    fn recover_containers(&mut self, containers: Vec<RecoverableContainer>) {
+    fn recover_containers(&mut self, containers: Vec<RecoverableContainer>, awaits_orphans: bool) {
         let containers = containers.into_iter().map(|container| Recoverable {
             container: container.container.as_str().to_owned(),
             forked_pid: container.forked_pid.and_then(|pid| i32::try_from(pid).ok()),
@@ -220,6 +220,9 @@ impl Shell {
         let notices = self.notices.take();
         tokio::spawn(async move {
             let result = containerizer.recover(containers).await;
+            if awaits_orphans && result.is_ok() {
+                containerizer.await_orphans().await;
+            }
             let _ = answered.send(Event::ContainersRecovered { result });
             if let Some(mut notices) = notices {
                 while let Some(notice) = notices.recv().await {

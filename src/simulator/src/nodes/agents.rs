@@ -260,7 +260,9 @@ impl World {
                 };
                 self.answer_agent(agent, 0, Event::DiskUsage { used: Some(used) });
             }
-            Effect::RecoverContainers { containers } => self.recover_containers(agent, containers),
+            Effect::RecoverContainers { containers, .. } => {
+                self.recover_containers(agent, containers)
+            }
             Effect::Launch(launch) => self.launch_container(agent, &launch),
             Effect::Destroy { container } => self.destroy_container(agent, &container),
             Effect::UpdateResources {

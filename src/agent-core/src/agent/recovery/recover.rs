@@ -62,7 +62,10 @@ impl Agent {
             None => self.store_resource_state(Continuation::Written("resources")),
         }
         let containers = self.recoverable_containers(state.rebooted);
-        self.effects.push(Effect::RecoverContainers { containers });
+        // A registration with a new ID makes the master report the old ID's tasks as lost, and
+        // frameworks then replace them. An agent that keeps its ID must not risk its running tasks.
+        let awaits_orphans = self.id.is_none();
+        self.effects.push(Effect::RecoverContainers { containers, awaits_orphans });
     }
 
     fn recover_slave(&mut self, slave: RecoveredSlave, rebooted: bool) -> Result<(), String> {
