@@ -381,7 +381,8 @@ def test_a_container_that_makes_no_sense_is_refused_in_upstreams_words(cluster, 
 def shown(line):
     """Without values that differ from run to run, without the environment that agents pass on, and without the path of an installed libmesos."""
     words, position = [], 0
-    line = [word for word in line if word != "--env-file=/dev/stdin"]
+    ours = ("--env-file=/dev/stdin", "--label=org.apache.mesos.agent.")  # see docs/differences.md
+    line = [word for word in line if not word.startswith(ours)]
     while position < len(line):
         if line[position] == "-e":
             name = line[position + 1].partition("=")[0]

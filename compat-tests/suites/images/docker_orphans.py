@@ -1,5 +1,6 @@
 """An agent stops its orphaned Docker containers before it takes a new ID or starts executors."""
 
+import json
 import shutil
 import uuid
 
@@ -15,13 +16,14 @@ from harness.waiting import eventually
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
 ours_only = pytest.mark.ours_only("1.11.0 registers only when its orphans are gone")
 DOCKER = {"containerizers": "docker,mesos", "docker_socket": dockerd.SOCKET}
+LABEL = "org.apache.mesos.agent"
 
 
-def start_orphan(directory, on_sigterm):
+def start_orphan(directory, on_sigterm, *options):
     """It has the directory at /data. Its name sorts after those of ended containers."""
     name = f"mesos-f{str(uuid.uuid4())[1:]}"
     script = f"trap '{on_sigterm}; exit' TERM; touch /data/{name}; while :; do sleep 0.2; done"
-    dockerd.docker("run", "-d", "--net=host", "--name", name, "-v", f"{directory}:/data", dockerd.IMAGE, "sh", "-c", script)
+    dockerd.docker("run", "-d", "--net=host", *options, "--name", name, "-v", f"{directory}:/data", dockerd.IMAGE, "sh", "-c", script)
     eventually((directory / name).exists, 60, "the orphan runs")
     return name
 
@@ -36,6 +38,36 @@ def test_an_agent_without_an_id_registers_only_after_the_orphan_has_ended(target
     with linux_agent(None, target, docker_stop_timeout="60secs", **DOCKER) as site:
         assert (tmp_path / "state").exists()
         assert site.run(f"cat {tmp_path}/state") == "ended\n"
+
+
+@pytest.mark.ours_only("1.11.0 kills the containers of other agents")
+def test_an_agent_ends_only_the_orphans_that_no_other_agent_has_labelled(tmp_path):
+    def labels(agent_id, address):
+        return [f"--label={LABEL}.id={agent_id}", f"--label={LABEL}.address={address}"]
+
+    with linux_agent(None, **DOCKER) as site:
+        agent_id, address = site.agent.registered_with_master(), site.agent.address
+        task = site.launch("sleep 1000", container())
+        status = site.reaches(task, "TASK_RUNNING")
+        name = f"mesos-{status['container_status']['container_id']['value']}"
+        found = json.loads(dockerd.docker("inspect", "--format={{json .Config.Labels}}", name))
+        assert found == {f"{LABEL}.id": agent_id, f"{LABEL}.address": address}
+
+        # Like those of an agent in another container, these have no visible sandbox or executor.
+        neighbors = start_orphan(tmp_path, "true", *labels("other-S1", "10.0.0.1:5051"))
+        own = {
+            start_orphan(tmp_path, "true"),
+            start_orphan(tmp_path, "true", *labels("emptied-S2", address)),
+            start_orphan(tmp_path, "true", *labels(agent_id, "10.0.0.2:5051")),
+        }
+        try:
+            site.restart()
+            eventually(lambda: not own & set(dockerd.names()), 60, "its own end", interval=0.3)
+            site.logs(f"docker rm -f {neighbors}")
+            assert neighbors in dockerd.docker("ps", "--format={{.Names}}").split()
+        finally:
+            dockerd.docker("rm", "-f", neighbors)
+        site.kill(task)
 
 
 @ours_only

@@ -153,6 +153,13 @@ impl Docker {
         self.command(["ps", "-a", "--no-trunc", "--filter", "name=mesos-", "--format", "{{.Names}} {{.Status}}"])
     }
 
+    /// As [`Docker::list`], for the containers with a `label`, which is `NAME` or `NAME=VALUE`.
+    pub fn list_labelled(&self, label: &str) -> Vec<String> {
+        let mut command = self.list();
+        command.extend(["--filter".to_owned(), format!("label={label}")]);
+        command
+    }
+
     /// As [`Docker::list`], without the containers that have ended.
     pub fn list_running(&self) -> Vec<String> {
         self.command(["ps", "--no-trunc", "--filter", "name=mesos-", "--format", "{{.Names}} {{.Status}}"])

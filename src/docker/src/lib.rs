@@ -7,6 +7,7 @@
 //!
 //! Upstream: `src/docker/docker.cpp`.
 
+mod agent_labels;
 mod client;
 mod cni;
 mod container;
@@ -19,6 +20,7 @@ mod secrets;
 mod session;
 mod version;
 
+pub use agent_labels::{AGENT_ADDRESS_LABEL, AGENT_ID_LABEL, with_agent_labels};
 pub use client::{Docker, Invocation, is_not_found, parse_devices, parse_processes};
 pub use cni::{CniNetwork, cni_network};
 pub use container::{Container, container_id, container_name, is_on_host_network, stop_signal};

@@ -15,7 +15,7 @@ stout::flags! {
         /// Time to wait before removing a terminated Docker container.
         docker_remove_delay: Duration = Duration::from_hours(6), Implemented;
         /// Kill Docker containers that have a Mesos name but are unknown to this agent.
-        /// Disable this if several agents share a machine.
+        /// Those with the labels of another agent are left alone.
         docker_kill_orphans: bool = true, Implemented;
         /// Run the Docker containers of non-root users as those users, and reject
         /// `privileged`, host paths and most `parameters`. Without this flag, anyone who

@@ -267,10 +267,11 @@ fn command_line(
     let mut environment = request.environment.clone();
     let disabled = Some(guards::disabled()).filter(|names| program.is_some() && !names.is_empty());
     environment.extend(disabled.map(|names| (guards::VARIABLE.to_owned(), names)));
+    let added = if program.is_none() { facts.parameters() } else { Vec::new() };
     settings.docker.run(&Run {
         container,
         command,
-        added_parameters: &if program.is_none() { facts.parameters() } else { Vec::new() },
+        added_parameters: &docker::with_agent_labels(&added, &request.environment),
         name: &executor_name(settings, facts),
         sandbox: &directory.to_string_lossy(),
         mapped: &settings.sandbox_directory,

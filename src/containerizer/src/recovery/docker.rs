@@ -3,10 +3,13 @@
 //! Upstream: `recover`, `_recover`, `__recover` of `DockerContainerizerProcess`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use container_core::recovery::{Claim, Found, Process, decide};
 use container_core::{Event, Runtime};
-use docker::{Listed, container_id, container_name, parse_list};
+use docker::{
+    AGENT_ADDRESS_LABEL, AGENT_ID_LABEL, Listed, container_id, container_name, parse_list,
+};
 use stout::Duration;
 
 use super::docker_logs::Logs;
@@ -31,9 +34,13 @@ const ORPHAN_INTERVAL: Duration = Duration::from_millis(250);
 
 /// All containers that look like ours, for [`parse_list`]. Waits for the Docker daemon.
 async fn list(settings: &Settings) -> String {
+    await_list(settings, &settings.docker.list()).await
+}
+
+async fn await_list(settings: &Settings, command: &[String]) -> String {
     let mut failures = 0;
     loop {
-        let listed = cli::within(settings, REQUEST_TIMEOUT, &settings.docker.list()).await;
+        let listed = cli::within(settings, REQUEST_TIMEOUT, command).await;
         match listed.and_then(|listed| listed.result.map(|()| listed.text)) {
             Ok(names) => return names,
             Err(error) if failures == 0 => {
@@ -197,9 +204,25 @@ impl Orphans {
         let orphans = containerizer
             .on_thread(move || find(&this, &listed, &self.known))
             .await;
-        let orphans = orphans.unwrap_or_default().into_iter();
-        let (running, ended): (Vec<_>, Vec<_>) =
-            orphans.partition(|(_, orphan)| orphan.process == Process::Running);
+        let mut orphans = orphans.unwrap_or_default();
+        if !orphans.is_empty() {
+            let others = of_other_agents(&containerizer, &self.settings).await;
+            orphans.retain(|id, orphan| {
+                let is_others = others.contains(id);
+                if is_others && orphan.process == Process::Running {
+                    tracing::warn!(
+                        "Leaving container {id} alone: its labels name another agent. If that \
+                         agent is gone for good, run `docker rm -f {}`",
+                        orphan.facts.name
+                    );
+                }
+                !is_others
+            });
+        }
+
+        let (running, ended): (Vec<_>, Vec<_>) = orphans
+            .into_iter()
+            .partition(|(_, orphan)| orphan.process == Process::Running);
         end_orphans(&containerizer, running);
         containerizer.driver.handle(Event::OrphanSearchFinished);
         for (id, orphan) in ended {
@@ -209,6 +232,39 @@ impl Orphans {
             }
         }
     }
+}
+
+/// The IDs of the containers whose labels name neither this agent's address nor an ID that it has
+/// had. This also finds a neighbor whose processes and files the agent cannot see.
+async fn of_other_agents(containerizer: &Containerizer, settings: &Settings) -> BTreeSet<String> {
+    let config = containerizer.config();
+    let work_dir = config.work_dir.clone();
+    let ids = containerizer.on_thread(move || agent_ids(&work_dir)).await;
+
+    let mut own = vec![format!("{AGENT_ADDRESS_LABEL}={}", config.agent_address)];
+    own.extend((ids.iter().flatten()).map(|id| format!("{AGENT_ID_LABEL}={id}")));
+
+    let mut others = labelled(settings, AGENT_ID_LABEL).await;
+    for label in own {
+        if !others.is_empty() {
+            others = &others - &labelled(settings, &label).await;
+        }
+    }
+    others
+}
+
+/// The IDs under which the work directory has sandboxes. Blocks.
+fn agent_ids(work_dir: &Path) -> Vec<String> {
+    let entries = work_dir.join("slaves").read_dir().into_iter().flatten();
+    let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+    names.collect()
+}
+
+/// The IDs of the containers that have a label. `docker inspect` could hang for a single container.
+async fn labelled(settings: &Settings, label: &str) -> BTreeSet<String> {
+    let listed = await_list(settings, &settings.docker.list_labelled(label)).await;
+    let names = parse_list(&listed).map(|one| one.name.strip_suffix(EXECUTOR).unwrap_or(one.name));
+    names.filter_map(container_id).map(str::to_owned).collect()
 }
 
 struct Orphan {

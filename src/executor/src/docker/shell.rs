@@ -520,10 +520,11 @@ impl Shell<'_> {
             return Err(refused("the task has no container or no command".to_owned()));
         };
         cni::check_agent(self.flags, container)?;
+        let added = self.flags.container_parameters.as_deref().map_or(&[][..], |added| &added.parameter);
         let invocation = self.settings.docker.run(&Run {
             container,
             command: command_info,
-            added_parameters: self.flags.container_parameters.as_deref().map_or(&[], |added| &added.parameter),
+            added_parameters: &docker::with_agent_labels(added, &self.variables),
             name: &self.settings.name,
             sandbox: &self.settings.sandbox,
             mapped: &self.settings.mapped,
