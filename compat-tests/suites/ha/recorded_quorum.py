@@ -84,16 +84,9 @@ def test_an_empty_master_waits_and_joins_once_its_quorum_is_right(site, tmp_path
     site.kill(new)
     new.flags["quorum"] = 2
     masters = [master.start() for master in (new, *old[:2])]
-    exits = []
 
     def weights_once_it_votes():
-        # A master that was empty can lose its first term: see docs/known-faults.md, and the test
-        # `empty_leader` of the crate replicated-log. A supervisor then starts it again.
-        if not new.alive():
-            assert "version mismatch" in new.log() and not exits, new.log()[-3000:]
-            exits.append(new.wait_ended())
-            new.start()
-
+        assert new.alive(), new.log()[-3000:]
         leader = next((master for master in masters if master.leads()), None)
         return leader and votes(new) and http.get_json(leader.address, "/weights")
 

@@ -79,7 +79,11 @@ impl Coordinator {
 
     /// Begins an election; forgets what it was doing.
     pub fn elect(&mut self, now: Duration, replica: &Replica) -> Coordinating {
-        self.proposal = self.proposal.max(replica.promised()).saturating_add(1);
+        // A member with a new disk has forgotten its promise, but the last action that it copied
+        // shows what the others promised. A lower proposal could win through a member that missed
+        // those elections, and the first refusal of a write would then end the term.
+        let last = replica.action(replica.ending()).map_or(0, |action| action.promised);
+        self.proposal = self.proposal.max(replica.promised()).max(last).saturating_add(1);
         self.stage = Stage::Promising(ImplicitPromises::default(), now + ELECTION_TIMEOUT);
         Coordinating::Ask(Request::Promise(PromiseRequest { proposal: self.proposal, position: None }))
     }

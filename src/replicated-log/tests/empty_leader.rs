@@ -1,5 +1,5 @@
-//! A member whose disk was replaced has forgotten its promise. If it leads first, it can be elected
-//! with a proposal that another member has outbid. A master then exits with `version mismatch`.
+//! A member whose disk was replaced has forgotten its promise. If it leads first, its proposal
+//! must still exceed those of earlier terms, or a master would exit with `version mismatch`.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -165,45 +165,31 @@ impl Network {
 }
 
 #[test]
-fn a_replaced_member_can_win_an_election_and_lose_its_first_write() {
-    let mut network = Network::with_replaced_leader(true);
-    network.slow = INFORMED;
-    network.elect(REPLACED);
+fn a_replaced_member_keeps_its_first_term_whoever_answers_first() {
+    for misses_elections in [true, false] {
+        let mut network = Network::with_replaced_leader(misses_elections);
+        network.slow = INFORMED;
+        network.elect(REPLACED);
+        assert_eq!(network.append(REPLACED, "first"), Effect::Written(2));
 
-    // The refusal now arrives before the vote that would make a quorum.
-    network.slow = ABSENT;
-    assert_eq!(network.append(REPLACED, "first"), Effect::Demoted);
+        // A refusal would now arrive before the vote that makes a quorum.
+        network.slow = ABSENT;
+        assert_eq!(network.append(REPLACED, "second"), Effect::Written(3));
 
-    network.elect(INFORMED);
-    assert_eq!(network.entries(INFORMED)[0], "precious");
-    assert!(matches!(
-        network.append(INFORMED, "next"),
-        Effect::Written(_)
-    ));
+        network.unreachable = Some(ABSENT);
+        assert_eq!(network.append(REPLACED, "third"), Effect::Written(4));
+        let entries = ["precious", "first", "second", "third"];
+        assert_eq!(network.entries(INFORMED), entries);
+    }
 }
 
 #[test]
-fn it_can_also_lose_a_later_write_and_the_next_leader_has_every_entry() {
+fn a_later_election_of_another_member_still_demotes_it() {
     let mut network = Network::with_replaced_leader(true);
-    network.slow = INFORMED;
     network.elect(REPLACED);
-    assert_eq!(network.append(REPLACED, "first"), Effect::Written(2));
 
-    network.slow = ABSENT;
-    assert_eq!(network.append(REPLACED, "second"), Effect::Demoted);
-
+    network.unreachable = Some(REPLACED);
     network.elect(INFORMED);
-    assert_eq!(network.entries(INFORMED)[..2], ["precious", "first"]);
-}
-
-#[test]
-fn it_keeps_writing_if_no_member_has_missed_the_elections() {
-    let mut network = Network::with_replaced_leader(false);
-    network.slow = INFORMED;
-    assert_eq!(network.ask(REPLACED, Event::Elect), Effect::NotElected);
-    network.elect(REPLACED);
-
-    network.slow = ABSENT;
-    assert_eq!(network.append(REPLACED, "first"), Effect::Written(2));
-    assert_eq!(network.entries(REPLACED), ["precious", "first"]);
+    network.unreachable = None;
+    assert_eq!(network.append(REPLACED, "late"), Effect::Demoted);
 }
