@@ -3,16 +3,19 @@
 //! Version 1 counts them in event file descriptors that are registered with `cgroup.event_control`. In version 2
 //! `memory.events` changes. Version 2 has no levels of pressure; the nearest counters stand in for them.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
+use super::Memory;
 use super::cgroup::{Cgroup, CgroupError, Version};
 
 fn register(cgroup: &Cgroup, file: &str, argument: &str) -> Result<EventFd, CgroupError> {
@@ -44,8 +47,8 @@ enum Source {
         event: EventFd,
         /// Set once an event has been read.
         is_notified: AtomicBool,
-        /// The counter when the listening began. Kernels before 4.13 have none.
-        earlier_kills: Option<u64>,
+        /// The counters when the listening began. Kernels before 4.13 have none.
+        earlier_kills: Option<Kills>,
     },
     /// Not inotify: a user has 128 of those.
     Watch(Epoll, File),
@@ -56,7 +59,7 @@ impl OomEvents {
     pub fn listen(cgroup: &Cgroup) -> Result<OomEvents, CgroupError> {
         let source = match cgroup.version() {
             Version::V1 => Source::Event {
-                earlier_kills: kills(cgroup),
+                earlier_kills: kills(cgroup, &|_| true),
                 event: register(cgroup, "memory.oom_control", "")?,
                 is_notified: AtomicBool::new(false),
             },
@@ -112,7 +115,7 @@ impl OomEvents {
                 }
                 match earlier_kills {
                     // Every cgroup below the one that is full gets the event, but the kernel kills in only one of them.
-                    Some(earlier) => kills(&self.cgroup).is_some_and(|now| now > *earlier) || waits_for_memory(&self.cgroup),
+                    Some(earlier) => has_new_kill(&self.cgroup, earlier) || waits_for_memory(&self.cgroup),
                     // The removal of the cgroup is signaled in the same way.
                     None => self.cgroup.exists(),
                 }
@@ -128,13 +131,36 @@ fn is_readable(event: &EventFd) -> bool {
     unsafe { libc::poll(&raw mut wanted, 1, 0) > 0 }
 }
 
-/// The processes that the OOM killer has ended in a v1 cgroup, and in the cgroups that its task has made below it. Nested
-/// containers, which are below `mesos`, count their own.
-fn kills(cgroup: &Cgroup) -> Option<u64> {
+/// How many processes the OOM killer has ended in each v1 cgroup.
+type Kills = BTreeMap<PathBuf, u64>;
+
+/// Those of a v1 cgroup, and of the cgroups that its task has made below it, if they are `wanted`.
+/// Nested containers, which are below `mesos`, count their own.
+fn kills(cgroup: &Cgroup, wanted: &impl Fn(&Cgroup) -> bool) -> Option<Kills> {
     let own = cgroup.read_table("memory.oom_control").ok()?.get("oom_kill")?;
+    let mut all = Kills::from([(cgroup.path().to_owned(), own)]);
+
     let entries = cgroup.path().read_dir().into_iter().flatten().flatten();
     let children = entries.filter(|entry| entry.file_name() != "mesos" && entry.file_type().is_ok_and(|kind| kind.is_dir()));
-    Some(own + children.filter_map(|entry| kills(&cgroup.child(entry.file_name()))).sum::<u64>())
+    for child in children.map(|entry| cgroup.child(entry.file_name())).filter(wanted) {
+        all.extend(kills(&child, wanted).unwrap_or_default());
+    }
+    Some(all)
+}
+
+/// Whether a kill in a v1 cgroup explains its notification.
+///
+/// A task survives a kill at the limit of a cgroup that it has made, which notifies nobody here.
+/// If a cgroup above can have caused the notification, such a kill may be long past, and the new
+/// victim another task. So the cgroups that have reached their own limit then do not count.
+fn has_new_kill(cgroup: &Cgroup, earlier: &Kills) -> bool {
+    let above = cgroup.path().ancestors().skip(1).map(|path| Cgroup::new(path.to_owned(), Version::V1));
+    let mut above = above.take_while(|one| one.has("memory.limit_in_bytes"));
+    let is_own_event = !above.any(|one| Memory(&one).has_reached_limit());
+
+    let counts = |child: &Cgroup| is_own_event || !Memory(child).has_reached_limit();
+    let now = kills(cgroup, &counts).unwrap_or_default();
+    now.iter().any(|(path, count)| count > earlier.get(path).unwrap_or(&0))
 }
 
 /// Whether somebody has disabled the OOM killer of a v1 cgroup, whose processes now hang instead.

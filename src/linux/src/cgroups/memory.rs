@@ -109,6 +109,15 @@ impl Memory<'_> {
         self.0.read_number(self.0.file("memory.max_usage_in_bytes", "memory.peak"))
     }
 
+    /// Whether a v1 cgroup has ever been at its limit, with or without swap.
+    pub fn has_reached_limit(self) -> bool {
+        ["memory", "memory.memsw"].into_iter().any(|prefix| {
+            let number = |name| self.0.read_number(&format!("{prefix}.{name}")).ok();
+            let peak_and_limit = number("max_usage_in_bytes").zip(number("limit_in_bytes"));
+            number("failcnt").is_some_and(|count| count > 0) || peak_and_limit.is_some_and(|(peak, limit)| peak >= limit)
+        })
+    }
+
     /// What memory is used for.
     pub fn stat(self) -> Result<MemStat, CgroupError> {
         let stat = self.0.read_table("memory.stat")?;

@@ -296,6 +296,38 @@ fn destroying_ends_processes_that_hide_and_removes_cgroups_below() {
 
 // upstream: CgroupsAnyHierarchyWithCpuMemoryTest.ROOT_CGROUPS_Listen
 #[test]
+fn a_kill_at_the_limit_of_a_tasks_own_cgroup_is_not_blamed_for_another_tasks() {
+    let Some(all) = real("memory", "old-oom") else { return };
+    let limit = |cgroup: &Cgroup, megabytes: u64| Memory(cgroup).set_limit(Some(megabytes << 20)).unwrap();
+    let overrun = |cgroup: &Cgroup| shell_in(cgroup, "exec dd if=/dev/zero of=/dev/null bs=200M count=1").wait().unwrap();
+    let [idle, full, burst] = ["idle", "full", "burst"].map(|name| all.child(name));
+    let [_, _, _, old_job, full_job, burst_job] = [&idle, &full, &burst, &idle.child("job"), &full.child("job"), &burst.child("job")].map(|cgroup| {
+        cgroup.create().unwrap();
+        cgroup.clone()
+    });
+    let [of_idle, of_full, of_burst] = [&idle, &full, &burst].map(|cgroup| OomEvents::listen(cgroup).unwrap());
+
+    for job in [&old_job, &full_job] {
+        limit(job, 16);
+        overrun(job);
+    }
+    assert!(!of_idle.happened(&[]) && !of_full.happened(&[]));
+
+    // The task's own limit counts, although this job has been at its limit before.
+    limit(&full_job, 64);
+    limit(&full, 32);
+    overrun(&full_job);
+    assert!(of_full.happened(&[]));
+
+    limit(&all, 64);
+    overrun(&burst_job);
+    assert!(of_burst.happened(&[]) && !of_idle.happened(&[]));
+
+    drop((of_idle, of_full, of_burst));
+    destroy(&all, Duration::from_secs(10)).unwrap();
+}
+
+#[test]
 fn running_out_of_memory_is_told() {
     let Some(cgroup) = real("memory", "oom") else { return };
     let events = OomEvents::listen(&cgroup).unwrap();

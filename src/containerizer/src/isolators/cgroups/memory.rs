@@ -152,12 +152,7 @@ async fn out_of_memory(memory: &Memory, id: &ContainerId, events: &OomEvents, fd
 /// For cgroups v1 since Linux 4.13. The counter includes kills for the machine's lack of memory, so the limit must have been reached too.
 fn has_past_oom_kill(cgroup: &Cgroup) -> bool {
     let kills = cgroup.read_table("memory.oom_control").ok().and_then(|table| table.get("oom_kill"));
-    let reached_limit = |prefix| {
-        let number = |name| cgroup.read_number(&format!("{prefix}.{name}")).ok();
-        let peak_and_limit = number("max_usage_in_bytes").zip(number("limit_in_bytes"));
-        number("failcnt").is_some_and(|count| count > 0) || peak_and_limit.is_some_and(|(peak, limit)| peak >= limit)
-    };
-    kills.is_some_and(|count| count > 0) && ["memory", "memory.memsw"].into_iter().any(reached_limit)
+    kills.is_some_and(|count| count > 0) && cgroups::Memory(cgroup).has_reached_limit()
 }
 
 fn limitation(cgroup: &Cgroup) -> ContainerLimitation {
