@@ -75,7 +75,8 @@ def test_only_the_agents_sigterm_starts_a_grace_period_in_a_group(isolation, res
 
 
 @pytest.mark.ours_only("1.11.0 destroys the container")
-def test_an_operators_sigterm_ends_a_task_in_a_group_after_its_grace_period():
+@pytest.mark.parametrize("kill", ["KILL_CONTAINER", "KILL_NESTED_CONTAINER"])
+def test_an_operators_sigterm_ends_a_task_in_a_group_after_its_grace_period(kill):
     stubborn = "(trap '' TERM; echo up; exec sleep 1000) & exec sleep 1000"
     slow = SERVER.replace("1.5", "4") + "; true"
     reloads = "trap 'echo reloaded' TERM; echo up; while :; do sleep 0.1; done"
@@ -90,7 +91,7 @@ def test_an_operators_sigterm_ends_a_task_in_a_group_after_its_grace_period():
 
         for sandbox in sandboxes.values():
             container = {"value": sandbox.resolve().name, "parent": {"value": sandbox.parents[1].resolve().name}}
-            call = {"type": "KILL_CONTAINER", "kill_container": {"container_id": container, "signal": 15}}
+            call = {"type": kill, kill.lower(): {"container_id": container, "signal": 15}}
             assert http.post_json(site.agent.address, "/api/v1", call).status == 200
 
         assert site.reaches("stubborn", "TASK_FAILED")["message"] == "Command terminated with signal Terminated"

@@ -167,6 +167,11 @@ impl Executor {
         !self.queued_tasks.is_empty() || !self.launched_tasks.is_empty()
     }
 
+    /// Whether it was asked to kill this task, or has reported that it does.
+    pub fn is_killing(&self, task: &mesos::Task) -> bool {
+        self.kills.contains_key(&TaskId::from(&task.task_id)) || task.state() == mesos::TaskState::TaskKilling
+    }
+
     /// Whether any task is not completed.
     pub fn has_incomplete_tasks(&self) -> bool {
         !self.queued_tasks.is_empty() || !self.launched_tasks.is_empty() || !self.terminated_tasks.is_empty()

@@ -176,9 +176,7 @@ pub async fn kill(context: &Context, request: &Request, container: &ContainerId,
         tracing::warn!("Refusing to signal container {container}: the caller is not authorized (403 Forbidden)");
         return Response::forbidden();
     }
-    // Default executors use only the older call. They send SIGKILL themselves, after a grace period that the framework may extend.
-    let is_from_operator = signal == Some(SIGTERM) && !nested;
-    let grace_period = is_from_operator.then(|| grace_period_in_group(&context.handle.state(), container)).flatten();
+    let grace_period = (signal == Some(SIGTERM)).then(|| grace_period_in_group(&context.handle.state(), container, nested)).flatten();
     let killed = match grace_period {
         Some(grace_period) => context.containerizer.terminate(container, grace_period).await,
         None => context.containerizer.kill(container, signal.unwrap_or(SIGKILL)).await,
@@ -193,12 +191,23 @@ pub async fn kill(context: &Context, request: &Request, container: &ContainerId,
     }
 }
 
-/// The kill grace period of a container that is nested in a default executor's.
-fn grace_period_in_group(snapshot: &Snapshot, container: &ContainerId) -> Option<Duration> {
+/// The kill grace period of a container that is nested in a default executor's. `None` if that
+/// executor may be the caller, and may wait longer.
+fn grace_period_in_group(snapshot: &Snapshot, container: &ContainerId, nested: bool) -> Option<Duration> {
     container.parent.as_ref()?;
     let executor = executor_of(snapshot, container).filter(|executor| executor.info.r#type() == executor_info::Type::Default)?;
 
     let task = executor.launched_tasks.values().find(|task| runs_in(task, container));
+    // Default executors use only the older call. Only a framework's KILL makes them wait longer
+    // than the task's own policy says. A task's container is unknown until its first status.
+    let may_be_extended = match task {
+        Some(task) => executor.is_killing(task),
+        None => executor.launched_tasks.values().any(|task| task.statuses.is_empty()),
+    };
+    if nested && may_be_extended {
+        return None;
+    }
+
     let asked = task.and_then(|task| task.kill_policy.as_ref()?.grace_period.as_ref());
     Some(asked.map_or(DEFAULT_GRACE_PERIOD, |period| Duration::from_nanos(u64::try_from(period.nanoseconds).unwrap_or(0))))
 }
