@@ -1,6 +1,7 @@
 """Launches of a Docker image with a `VOLUME` share the agent's probe of that image's links."""
 
 import contextlib
+import re
 
 import pytest
 
@@ -15,12 +16,14 @@ pytestmark = [
     pytest.mark.skipif(bool(REASON), reason=str(REASON)),
 ]
 #: Logs each probe. A probe waits while `held` exists, and fails if it can consume a file in `fails`.
+#: Removals fail while `down` exists.
 WRAPPER = """#!/bin/sh
 if [ "$3" = create ] && [ "${{4%%=*}}" != --mount ]; then
     echo "$@" >>{directory}/probes
     while [ -e {directory}/held ]; do sleep 0.1; done
     for file in {directory}/fails/*; do ! rm $file 2>/dev/null || exit 1; done
 fi
+[ "$3" != rm ] || [ ! -e {directory}/down ] || exit 1
 exec docker "$@"
 """
 #: The image declares `/var/lib/db`, and `/data` is a link to it.
@@ -137,6 +140,18 @@ def test_a_failed_probe_is_retried_and_not_remembered(start):
     site.node.reaches(site.launch("a", LINK), "TASK_FINISHED")
     assert site.rows("a").read_text() == "row\n"
     assert site.probes() == 2 * ATTEMPTS
+
+
+def test_a_probes_container_is_removed_when_docker_works_again(start, tmp_path):
+    site = start("a")
+    (tmp_path / "down").touch()
+    site.node.reaches(site.launch("a", PLAIN), "TASK_FINISHED")
+    site.node.logs("Failed to remove container")
+    name = re.search(r"mesos-[-0-9a-f]{36}", site.log.read_text())[0]
+    assert name in dockerd.names()
+
+    (tmp_path / "down").unlink()
+    eventually(lambda: name not in dockerd.names(), 150, "the container is removed", interval=0.3)
 
 
 def test_a_launch_that_waited_for_a_failed_probe_makes_its_own(start):

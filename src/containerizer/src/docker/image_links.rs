@@ -14,6 +14,7 @@ use proto::json::{self, Value};
 use super::image::RETRY_PAUSES;
 use super::unstarted::{TIMEOUT, Unstarted};
 use super::{Settings, availability};
+use crate::concurrency::retries;
 use crate::error::Error;
 
 const STAT_HEADER: &str = "X-Docker-Container-Path-Stat";
@@ -48,16 +49,28 @@ async fn probe(
     paths: &[PathBuf],
 ) -> Result<Links, Error> {
     let container = Unstarted::new(settings);
-    container.create(image, volumes).await?;
-    let resolved = resolve_in(&settings.docker.socket, &container.name, paths).await;
+    let resolved = async {
+        container.create(image, volumes).await?;
+        resolve_in(&settings.docker.socket, &container.name, paths).await
+    };
+    let resolved = resolved.await;
 
-    // The removal can hang, so no launch waits for it.
-    tokio::spawn(async move {
-        if let Err(error) = container.remove().await {
-            tracing::warn!("Failed to remove container {}: {error}", container.name);
-        }
-    });
+    // The removal can hang, so no launch waits for it. A failed request can have created it too.
+    tokio::spawn(remove(Arc::new(container)));
     resolved
+}
+
+/// Retries, because Docker may be restarting.
+async fn remove(container: Arc<Unstarted>) {
+    if let Err(error) = container.remove().await {
+        let what = format!("remove container {}", container.name);
+        tracing::warn!("Failed to {what}: {error}");
+
+        retries::in_background(what, move || {
+            let container = Arc::clone(&container);
+            async move { container.remove().await.map_err(String::from) }
+        });
+    }
 }
 
 async fn resolve_in(socket: &str, container: &str, paths: &[PathBuf]) -> Result<Links, Error> {
