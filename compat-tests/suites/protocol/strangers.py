@@ -175,7 +175,8 @@ def test_the_log_of_a_master_without_zookeeper_listens_to_nobody(own_master, pee
     # A master that had promised could store nothing more.
     call = {"type": "UPDATE_WEIGHTS", "update_weights": {"weight_infos": [{"role": "a", "weight": 2}]}}
     assert http.post_json(master.address, "/api/v1", call).status == 200 and peer.inbox == []
-    logs(master, "--disabled_guards=log_members")
+    # The warning comes when the messages have waited in vain for their sender to be listed.
+    master.until(lambda: "--disabled_guards=log_members" in master.log(), 60, "the warning")
 
 
 def test_a_replica_is_heard_from_where_it_answers_and_no_proposal_is_the_last(own_master, zookeeper, peer):  # noqa: F811

@@ -78,17 +78,6 @@ impl Senders {
 
     /// Keeps a message that is not admitted.
     pub fn hold(&mut self, now: Instant, message: Message) {
-        if let Some(source) = message
-            .source
-            .filter(|_| self.warned.is_none_or(|warned| now - warned > PATIENCE))
-        {
-            let cause = format_args!(
-                "Holding back a message of {} from {source}, which is not a known replica of the log",
-                message.from
-            );
-            tracing::warn!("{}", Guard::LogMembers.refusal(cause));
-            self.warned = Some(now);
-        }
         self.waiting.push_back((now, message));
         while self.waiting.len() > WAITING
             || self
@@ -98,17 +87,34 @@ impl Senders {
                 .sum::<usize>()
                 > WAITING_BYTES
         {
-            self.waiting.pop_front();
+            self.discard_oldest(now);
+        }
+    }
+
+    /// Only this deserves a warning: at a start, genuine members speak before ZooKeeper lists them.
+    fn discard_oldest(&mut self, now: Instant) {
+        if let Some((_, message)) = self.waiting.pop_front()
+            && let Some(source) = message.source
+            && self.warned.is_none_or(|warned| now - warned > PATIENCE)
+        {
+            let cause = format_args!(
+                "Discarding a message of {} from {source}, which is not a known replica of the log",
+                message.from
+            );
+            tracing::warn!("{}", Guard::LogMembers.refusal(cause));
+            self.warned = Some(now);
         }
     }
 
     /// The waiting messages that are admitted now, in order, and the members to ask because of the others.
     pub fn review(&mut self, now: Instant) -> (Vec<Message>, Vec<Upid>) {
+        let is_overdue = |(since, _): &(Instant, Message)| now - *since >= PATIENCE;
+        while self.waiting.front().is_some_and(is_overdue) {
+            self.discard_oldest(now);
+        }
+
         let (mut admitted, mut to_ask) = (Vec::new(), Vec::new());
-        for (since, message) in std::mem::take(&mut self.waiting)
-            .into_iter()
-            .filter(|(since, _)| now - *since < PATIENCE)
-        {
+        for (since, message) in std::mem::take(&mut self.waiting) {
             if self.admits(&message) {
                 admitted.push(message);
                 continue;
@@ -149,7 +155,8 @@ mod tests {
         assert_eq!(senders.review(now), (vec![announced], vec![member.clone()]));
         senders.learn(member.address, second.source.unwrap());
         assert_eq!(senders.review(now), (vec![second], vec![]));
+        assert!(senders.warned.is_none());
         assert_eq!(senders.review(now + PATIENCE), (vec![], vec![]));
-        assert!(senders.waiting.is_empty());
+        assert!(senders.waiting.is_empty() && senders.warned.is_some());
     }
 }
