@@ -13,7 +13,7 @@ use authorizer::Action;
 use daemon::Ended;
 use daemon::authorization::readers;
 use daemon::authorizer_plugin::Identity;
-use containerizer::{Containerizer, Kind, LaunchRequest, Notice, Recoverable, detect};
+use containerizer::{Containerizer, Kind, LaunchRequest, Notice, Recoverable, User, detect};
 use libprocess::http::Response;
 use libprocess::{LinkMode, Upid};
 use proto::mesos::{ContainerInfo, container_info};
@@ -57,10 +57,11 @@ impl Shell {
                 let answered = self.answered.clone();
                 tokio::spawn(async move {
                     let result = lookup.await.unwrap_or_else(|error| Err(error.to_string()));
+                    let result = result.map(|User { name, uid, gid, groups }| effect::User { name, uid, gid, groups });
                     let _ = answered.send(Event::UserLookedUp { ticket, result });
                 });
             }
-            Effect::RecoverContainers { containers } => self.recover_containers(containers),
+            Effect::RecoverContainers { containers, awaits_orphans } => self.recover_containers(containers, awaits_orphans),
             Effect::RecoverHistory { slave, frameworks } => {
                 let (history, sandboxes) = (self.history.clone(), self.old_sandboxes.clone());
                 self.elsewhere(move || Event::HistoryRecovered(history.read(&slave, frameworks, &sandboxes)));
@@ -205,7 +206,7 @@ impl Shell {
         let _ = answer.send(response);
     }
 
-    fn recover_containers(&mut self, containers: Vec<RecoverableContainer>) {
+    fn recover_containers(&mut self, containers: Vec<RecoverableContainer>, awaits_orphans: bool) {
         let containers = containers.into_iter().map(|container| Recoverable {
             container: container.container.as_str().to_owned(),
             forked_pid: container.forked_pid.and_then(|pid| i32::try_from(pid).ok()),
@@ -219,6 +220,9 @@ impl Shell {
         let notices = self.notices.take();
         tokio::spawn(async move {
             let result = containerizer.recover(containers).await;
+            if awaits_orphans && result.is_ok() {
+                containerizer.await_orphans().await;
+            }
             let _ = answered.send(Event::ContainersRecovered { result });
             if let Some(mut notices) = notices {
                 while let Some(notice) = notices.recv().await {
@@ -321,6 +325,7 @@ fn launch_request(mut launch: Launch, key: Option<&[u8]>) -> LaunchRequest {
     LaunchRequest {
         container: launch.container.as_str().to_owned(),
         config: launch.config.into(),
+        user: launch.user.map(|effect::User { name, uid, gid, groups }| User { name, uid, gid, groups }),
         environment: launch.environment,
         forked_pid_path: launch.forked_pid_path.map(PathBuf::from),
         task_volumes: launch.task_volumes,
