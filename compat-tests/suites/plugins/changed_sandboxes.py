@@ -103,6 +103,12 @@ def test_root_follows_no_link_in_the_sandbox_of_a_parent_container(sandbox):
     assert len(list(sandbox.glob("moved/id/stdout.*"))) > 3
 
 
+def test_root_rotates_without_a_temporary_directory(sandbox, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(sandbox.parent / "missing"))
+    assert log(sandbox, "root", "chown 1000 .") == LINES
+    assert (sandbox / "stdout").stat().st_size <= LIMIT
+
+
 def test_root_compresses_the_log_of_a_sandbox_that_was_given_away(sandbox):
     log(sandbox, "root", "chown -R 1000:1000 .", "rotate 99\ncompress")
     assert len(list(sandbox.glob("stdout*.gz"))) > 3

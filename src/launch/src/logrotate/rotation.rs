@@ -75,6 +75,17 @@ pub(super) fn run(
 /// A directory that only this user can enter. It is removed when it is dropped.
 struct PrivateDirectory(PathBuf);
 
+impl PrivateDirectory {
+    /// Any user can fill `/tmp`. The other two are for a container whose `/run` is read-only.
+    fn create() -> nix::Result<PrivateDirectory> {
+        let create_in = |parent: &Path| mkdtemp(&parent.join("mesos-logrotate-XXXXXX"));
+        create_in(Path::new("/run"))
+            .or_else(|_| create_in(Path::new("/dev/shm")))
+            .or_else(|_| create_in(&std::env::temp_dir()))
+            .map(PrivateDirectory)
+    }
+}
+
 impl Drop for PrivateDirectory {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
@@ -110,8 +121,7 @@ fn call_among_others(
         options.push_str("\nnoolddir");
     }
 
-    let template = std::env::temp_dir().join("mesos-logrotate-XXXXXX");
-    let private = PrivateDirectory(mkdtemp(&template)?);
+    let private = PrivateDirectory::create()?;
     let state = format!("{}/state", private.0.display());
 
     // Scripts in the options get this path, and may read the task's ID from it.
