@@ -238,3 +238,30 @@ def test_an_executor_keeps_its_connection_while_a_firewall_refuses_new_ones(daem
 
         (tmp_path / "end").touch()
         batch.finish(["task"])
+
+
+def test_an_executor_that_alone_cannot_connect_answers_on_its_old_connection(daemons):
+    def reject(action, rule):
+        command = f"iptables -w {action} OUTPUT -p tcp {rule} -j REJECT --reject-with tcp-reset"
+        subprocess.run(command.split(), check=True)
+
+    with own_network():
+        master = daemons(OurMaster({"allocation_interval": "50ms"})).start()
+        agent = daemons(OurAgent(master.address, {"resources": Cluster.RESOURCES}))
+        agent.directory.chmod(0o755)
+        agent.start()
+        batch = Batch(master.address, "resets")
+        batch.start("task", {"value": "sleep 1000", "user": "nobody"})
+
+        # The message draws a reset of the agent's link, and the executor's connection stays.
+        port = re.findall(r"executor\(1\)@[\d.]+:(\d+)", agent.log())[-1]
+        reject("-A", "--syn -m owner --uid-owner nobody")
+        reject("-A", f"--dport {port}")
+        to = {key: batch.statuses["task"][-1][key] for key in ("agent_id", "executor_id")}
+        batch.scheduler.call("MESSAGE", message=to | {"data": "eA=="})
+        agent.wait_logged("Asking executor")
+        reject("-D", f"--dport {port}")
+
+        agent.wait_logged("has reconnected")
+        batch.scheduler.kill("task", to["agent_id"]["value"])
+        assert batch.wait(["task"])[0]["source"] == "SOURCE_EXECUTOR"

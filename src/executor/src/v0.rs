@@ -64,6 +64,9 @@ pub struct Driver {
     own_pid: String,
     mailbox: Mailbox,
     link: Option<Connection>,
+    /// The link before a reconnection, until the agent has answered. A failed TLS handshake shows
+    /// only as the end of the new link.
+    previous_link: Option<Connection>,
     state: State,
     registration: Option<Registration>,
     uuids: UuidSource,
@@ -89,6 +92,7 @@ impl Driver {
             own_pid: String::new(),
             mailbox,
             link: None,
+            previous_link: None,
             state: State::Registering,
             registration: None,
             uuids,
@@ -111,7 +115,6 @@ impl Driver {
 
     /// Connects to the agent; what it says over the connection of its own comes to the address told here.
     fn link(&mut self) -> std::io::Result<()> {
-        self.link = None;
         let link = Connection::connect(self.agent.address)?;
         let (ip, port) = self.environment.advertise;
         let local = link.local_address().map(|address| address.ip()).and_then(|ip| match ip {
@@ -122,7 +125,8 @@ impl Driver {
         let listening = self.environment.listen.0.filter(|ip| !ip.is_unspecified());
         let ip = ip.or(listening).or(local).unwrap_or(Ipv4Addr::LOCALHOST);
         self.own_pid = format!("{PROCESS_ID}@{ip}:{}", port.unwrap_or(self.mailbox.port()));
-        self.link = Some(link);
+        let replaced = self.link.replace(link);
+        self.previous_link = self.previous_link.take().or(replaced);
         Ok(())
     }
 
@@ -139,12 +143,19 @@ impl Driver {
         let Some(link) = &mut self.link else { return };
         if let Err(closed) = link.send(&bytes) {
             warning!("Failed to send {} to {}: {closed}", M::NAME, self.agent);
-            self.exited(now);
+            self.link_ended(now);
         }
     }
 
     fn notify(&mut self, event: Event) {
         self.notices.push_back(Notice::Event(Box::new(event)));
+    }
+
+    fn link_ended(&mut self, now: Instant) {
+        let Some(previous) = self.previous_link.take() else { return self.exited(now) };
+        warning!("The new connection to agent {} has ended; keeping the previous one", self.agent);
+        self.link = Some(previous);
+        self.reregister(now);
     }
 
     /// The connection to the agent is gone.
@@ -223,6 +234,7 @@ impl Driver {
             return self.shut_down(now);
         }
         info!("Executor reregistered on agent {}", message.slave_id.value);
+        self.previous_link = None;
         if self.state == State::Connected {
             self.notices.push_back(Notice::Disconnected);
         }
@@ -236,11 +248,22 @@ impl Driver {
             warning!("Ignoring reconnect request from '{from}'");
             return;
         };
+        if agent.address != self.agent.address {
+            (self.link, self.previous_link) = (None, None);
+        }
         self.agent = agent;
+
+        // A firewall may refuse only new connections. The answer then takes the one that is open.
         if let Err(error) = self.link() {
             error!("Failed to connect to agent {}: {}", self.agent, stout::strerror(&error));
-            return self.exited(now);
+            if self.link.is_none() {
+                return self.exited(now);
+            }
         }
+        self.reregister(now);
+    }
+
+    fn reregister(&mut self, now: Instant) {
         let message = msg::ReregisterExecutorMessage {
             executor_id: self.executor_id(),
             framework_id: self.framework_id(),
@@ -328,7 +351,7 @@ impl Driver {
 impl Transport for Driver {
     fn interests(&self, interests: &mut Vec<Interest>) {
         self.mailbox.interests(interests);
-        interests.extend(self.link.as_ref().map(Connection::interest));
+        interests.extend(self.link.iter().chain(&self.previous_link).map(Connection::interest));
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -347,8 +370,9 @@ impl Transport for Driver {
         }
         // The agent's answers to messages say nothing.
         let mut answers: Vec<Part> = Vec::new();
+        self.previous_link.take_if(|link| link.progress(ready, &mut answers).is_err());
         if let Some(Err(_)) = self.link.as_mut().map(|link| link.progress(ready, &mut answers)) {
-            self.exited(now);
+            self.link_ended(now);
         }
         match self.state {
             State::Waiting { until } if until <= now => {

@@ -204,6 +204,25 @@ fn a_v0_executor_tells_a_restarted_agent_its_tasks_and_unacknowledged_updates() 
 }
 
 #[test]
+fn a_v0_executor_whose_new_connection_ends_answers_on_its_old_one() {
+    let agent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let driver = v0::Driver::start(environment(&agent, "1", "1mins"), Instant::now()).unwrap();
+    let (mut handle, notices) = client::spawn(driver).unwrap();
+    let mut link = Peer::accept(&agent);
+    let (from, _) = link.message::<msg::RegisterExecutorMessage>();
+    send(&agent, &from, &registered());
+    (0..2).for_each(|_| drop(notice(&notices)));
+
+    // As after a failed TLS handshake.
+    send(&agent, &from, &json::<msg::ReconnectExecutorMessage>(r#"{"slave_id":{"value":"S"}}"#));
+    drop(Peer::accept(&agent));
+    link.message::<msg::ReregisterExecutorMessage>();
+
+    handle.send(update(TaskState::TaskRunning, &[3; 16]));
+    link.message::<msg::StatusUpdateMessage>();
+}
+
+#[test]
 fn a_v0_executor_that_loses_its_connection_closes_the_agents_too() {
     let agent = TcpListener::bind("127.0.0.1:0").unwrap();
     let driver = v0::Driver::start(environment(&agent, "1", "1mins"), Instant::now()).unwrap();
