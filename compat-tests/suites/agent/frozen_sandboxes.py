@@ -2,6 +2,7 @@
 
 import contextlib
 import http.server
+import json
 import pathlib
 import re
 import socket
@@ -134,7 +135,7 @@ def test_no_end_is_reported_while_a_child_waits_for_the_disk(site, kind):
 @NEEDS_MOUNTS
 @pytest.mark.parametrize("kind", ["command"])
 def test_a_check_that_waits_for_the_disk_holds_up_no_end(site, kind):
-    check = {"type": "COMMAND", "command": {"value": f"echo $$ >{site.signs}/pid; echo ok"}}
+    check = {"type": "COMMAND", "command": {"value": f"echo $$ >{site.signs}/pid; echo >row"}}
     check.update(delay_seconds=0, interval_seconds=0.2)
     command = f"until test -e {site.signs}/go; do sleep 0.1; done"
     site.launch(kind, "t", command, health_check=check)
@@ -205,7 +206,7 @@ def service(port):
         pytest.param("docker", "COMMAND", marks=NEEDS_DOCKER),
     ],
 )
-def test_failures_during_a_freeze_are_reported_once_and_do_not_count(site, kind, check):
+def test_each_relapse_during_a_freeze_is_reported_once_and_does_not_count(site, kind, check):
     port, up = free_port(), site.signs / "up"
     target = {"value": f"test -e {up}"} if check == "COMMAND" else {"port": port}
     check = {"type": check, check.lower(): target, "consecutive_failures": 1}
@@ -226,11 +227,12 @@ def test_failures_during_a_freeze_are_reported_once_and_do_not_count(site, kind,
         freeze.enter_context(small_disks.frozen(site.disk))
         first.close()
         site.until(lambda: False in healths(site), "the failure is reported")
-        never(lambda: healths(site) != [True, False], 3, "a second report")
+        never(lambda: healths(site) != [True, False], 2, "a second report")
 
         with healthy():
             site.until(lambda: healths(site) == [True, False, True], "the task has recovered")
-        never(lambda: len(healths(site)) > 3, 2, "a second report")
+        site.until(lambda: healths(site) == [True, False, True, False], "the relapse is reported")
+        never(lambda: len(healths(site)) > 4, 1, "a second report")
         assert "TASK_KILLING" not in site.batch.states("t")
 
     # The task is still sick after the thaw.
@@ -241,7 +243,7 @@ def test_failures_during_a_freeze_are_reported_once_and_do_not_count(site, kind,
 @pytest.mark.parametrize("kind", ["command"])
 def test_a_blocked_command_check_runs_on_and_no_second_one_starts(site, kind):
     started = site.signs / "started"
-    command = f"echo $$ >>{started}; echo $$ >{site.signs}/pid; echo ok"
+    command = f"echo $$ >>{started}; echo $$ >{site.signs}/pid; echo >row"
     check = {"type": "COMMAND", "command": {"value": command}, "consecutive_failures": 1000}
     check.update(delay_seconds=0, interval_seconds=0.2, timeout_seconds=1)
     site.launch(kind, "t", "sleep 600", health_check=check)
@@ -250,7 +252,30 @@ def test_a_blocked_command_check_runs_on_and_no_second_one_starts(site, kind):
     with small_disks.frozen(site.disk):
         site.until(lambda: is_blocked(site.signs / "pid"), "the check waits for the disk")
         before = started.read_text()
-        never(lambda: started.read_text() != before, 5, "a second check")
+        site.until(lambda: healths(site)[-1] is False, "the timeout is reported")
+        reported = healths(site)
+        never(lambda: started.read_text() != before or healths(site) != reported, 3, "a second one")
+
+    site.until(lambda: healths(site)[-1], "the task is healthy again")
+
+
+@long
+@NEEDS_MOUNTS
+@pytest.mark.parametrize("kind", ["group"])
+def test_a_status_says_that_the_agent_cannot_start_the_checks_of_a_group(site, kind):
+    def says(text):
+        return lambda: any(text in one.get("message", "") for one in site.batch.statuses["t"])
+
+    check = always_failing(f"test ! -e {site.signs}/sick") | {"timeout_seconds": 10}
+    site.launch(kind, "t", "sleep 600", health_check=check)
+    site.until(lambda: healths(site) == [True], "the task is healthy")
+
+    with small_disks.frozen(site.disk):
+        site.until(says("command checks are paused"), "the pause is reported")
+        (site.signs / "sick").touch()
+
+    site.batch.wait(["t"], ["TASK_KILLED"])
+    assert says("checks run again")()
 
 
 def always_failing(command="false"):
@@ -267,6 +292,54 @@ def test_a_sick_task_on_a_full_disk_is_killed(site, kind):
     small_disks.fill(site.disk)
     (site.signs / "sick").touch()
     site.batch.wait(["t"], ["TASK_KILLED"])
+
+
+@NEEDS_MOUNTS
+@pytest.mark.parametrize("kind", ["command", pytest.param("docker", marks=NEEDS_DOCKER)])
+def test_a_check_can_print_on_a_full_disk(site, kind):
+    passed = site.signs / "passed"
+    check = always_failing(f"seq 30000 && seq 9 >&2 && echo >>{passed}")
+    site.launch(kind, "t", "sleep 600", health_check=check | {"timeout_seconds": 3600})
+    site.until(lambda: "\n30000\n" in site.stderr("t"), "the output is in the log")
+
+    small_disks.fill(site.disk)
+    passed.write_text("")
+    site.until(lambda: len(passed.read_text()) >= 3, "three more checks have passed")
+    assert healths(site) == [True]
+
+
+def test_the_background_child_of_a_check_delays_nothing_and_can_print(start_cluster, tmp_path):
+    child = f"(until test -e {tmp_path}/go; do sleep 0.1; done; echo last words; sleep 600) &"
+    check = always_failing(child) | {"interval_seconds": 3600, "timeout_seconds": 3600}
+
+    site = Site(start_cluster(), tmp_path)
+    with contextlib.closing(site.batch.scheduler):
+        site.launch("command", "t", "sleep 600", health_check=check)
+        site.until(lambda: healths(site) == [True], "the check has passed")
+        (tmp_path / "go").touch()
+        site.until(lambda: "last words\n" in site.stderr("t"), "the child's line is in the log")
+
+
+@pytest.mark.parametrize("kind", ["command", pytest.param("docker", marks=NEEDS_DOCKER)])
+def test_a_sick_task_behind_a_stuck_logger_is_killed(request, start_cluster, tmp_path, kind):
+    logger = tmp_path / "logger"
+    logger.write_text(f"#!/bin/sh\nwhile test -e {tmp_path}/stuck; do sleep 0.2; done; exec cat\n")
+    logger.chmod(0o755)
+    name = "org_apache_mesos_ExternalContainerLogger"
+    module = {"name": name, "parameters": [{"key": "external_logger_binary", "value": str(logger)}]}
+    library = {"file": "libexternal_container_logger.so", "modules": [module]}
+    flags = {"container_logger": name, "modules": json.dumps({"libraries": [library]})}
+    if kind == "docker":
+        request.getfixturevalue("docker_daemon")
+        flags |= {"containerizers": "docker,mesos", "docker_socket": dockerd.SOCKET}
+
+    site = Site(start_cluster(**flags), tmp_path)
+    with contextlib.closing(site.batch.scheduler), contextlib.ExitStack() as cleanup:
+        (tmp_path / "stuck").touch()
+        cleanup.callback((tmp_path / "stuck").unlink)
+        check = always_failing("seq 100000; false") | {"timeout_seconds": 3600}
+        site.launch(kind, "t", "exec yes >&2", health_check=check)
+        site.batch.wait(["t"], ["TASK_KILLED"])
 
 
 @pytest.mark.parametrize("command", ["false", pytest.param("exec sleep 600", marks=long)])

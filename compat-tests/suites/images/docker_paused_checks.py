@@ -1,5 +1,6 @@
 """A Docker executor that cannot run a check pauses it, and says so in a status."""
 
+import os
 import socket
 
 import pytest
@@ -118,11 +119,30 @@ def test_an_http_check_still_reaches_a_port_that_docker_publishes():
         site.kill(task)
 
 
-def test_a_tcp_check_of_a_published_port_makes_its_task_healthy_with_a_warning():
+@pytest.mark.parametrize("option", LACKS)
+def test_a_tcp_check_of_a_published_port_asks_the_task_and_not_dockers_proxy(option):
+    check = STRICT | {"type": "TCP", "tcp": {"port": 8080}, "grace_period_seconds": 600}
+    info = container(network="BRIDGE", port_mappings=[{"host_port": 8080, "container_port": 80}])
+    port = messages.resources(0.1, 32, ports=((8080, 8080),), role="dev")[-1]
+    server = "httpd -f -p 80 & until test -e $MESOS_SANDBOX/sick; do sleep 0.1; done; kill $!"
+    with linux_agent(prefix=LACKS[option], **FLAGS) as site:
+        task = site.launch(f"{server}; sleep 1000", info, resources=(port,), check=check)
+        assert "message" not in await_status(site, task, is_healthy)
+
+        (sandbox(site, task) / "sick").touch()
+        assert site.reaches(task, "TASK_KILLED")["healthy"] is False
+
+
+def test_with_a_daemon_of_another_user_a_tcp_check_asks_dockers_proxy_with_a_warning():
     check = STRICT | {"type": "TCP", "tcp": {"port": 8080}, "grace_period_seconds": 600}
     info = container(network="BRIDGE", port_mappings=[{"host_port": 8080, "container_port": 8080}])
     port = messages.resources(0.1, 32, ports=((8080, 8080),), role="dev")[-1]
-    with linux_agent(prefix=LACKS["--pid=host"], **FLAGS) as site:
-        task = site.launch(SERVER, info, resources=(port,), check=check)
-        assert "can pass while" in await_status(site, task, is_healthy)["message"]
-        site.kill(task)
+
+    os.chown(dockerd.SOCKET, 1000, -1)
+    try:
+        with linux_agent(prefix=LACKS["--pid=host"], **FLAGS) as site:
+            task = site.launch(SERVER, info, resources=(port,), check=check)
+            assert "can pass while" in await_status(site, task, is_healthy)["message"]
+            site.kill(task)
+    finally:
+        os.chown(dockerd.SOCKET, 0, -1)

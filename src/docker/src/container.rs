@@ -65,6 +65,16 @@ pub fn is_on_host_network(output: &str) -> bool {
     found.first().and_then(|container| text(container, &["HostConfig", "NetworkMode"])).is_some_and(|mode| mode == "host")
 }
 
+/// The container's IPv4 addresses, each with its gateway, from the output of [`crate::Docker::inspect`].
+pub fn endpoints(output: &str) -> Vec<(std::net::Ipv4Addr, std::net::Ipv4Addr)> {
+    let Ok(Value::Array(found)) = json::parse_value(output.as_bytes()) else { return Vec::new() };
+    let networks = found.first().and_then(|container| member(container, &["NetworkSettings", "Networks"]));
+    let Some(Value::Object(networks)) = networks else { return Vec::new() };
+
+    let address = |network: &Value, field: &str| text(network, &[field])?.parse::<std::net::Ipv4Addr>().ok();
+    networks.values().filter_map(|one| address(one, "IPAddress").zip(address(one, "Gateway"))).collect()
+}
+
 impl Container {
     /// Reads the output of [`crate::Docker::inspect`].
     pub fn parse(output: &str) -> Result<Container, String> {

@@ -21,7 +21,7 @@ mod version;
 
 pub use client::{Docker, Invocation, is_not_found, parse_devices, parse_processes};
 pub use cni::{CniNetwork, cni_network};
-pub use container::{Container, container_id, container_name, is_on_host_network, stop_signal};
+pub use container::{Container, container_id, container_name, endpoints, is_on_host_network, stop_signal};
 pub use end::End;
 pub use limits::{Limits, Most};
 pub use listing::{Listed, parse_list};

@@ -12,6 +12,8 @@ mod checker;
 mod docker_exec;
 mod health;
 mod http;
+mod output;
+mod pause;
 mod probe;
 mod session;
 mod session_output;
@@ -19,6 +21,7 @@ mod spec;
 
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -29,8 +32,9 @@ use proto::mesos::{CheckStatusInfo, ContainerId, TaskInfo};
 use crate::agent_api::AgentApi;
 pub use crate::helper::ImageTask;
 use crate::net::{Interest, Ready};
-use checker::Checker;
+use checker::{Checker, Finding};
 use health::Health;
+pub(crate) use pause::Pause;
 use spec::Spec;
 
 /// Where the commands of checks run.
@@ -109,6 +113,8 @@ pub enum Report {
 pub struct Checks {
     check: Option<(Checker, CheckStatusInfo)>,
     health: Option<(Checker, Health)>,
+    /// Whether an obstacle has lasted long enough for a status.
+    is_pause_notable: bool,
 }
 
 impl Checks {
@@ -146,15 +152,43 @@ impl Checks {
     /// As [`Checks::pause`], but only for checks that run a command.
     pub(crate) fn pause_commands(&mut self, now: Instant, why: &str) {
         self.each(|checker| {
-            if matches!(checker.spec().target, spec::Target::Command(_)) {
+            if checker.is_command() {
                 checker.pause();
                 checker.note_obstacle(now, why.to_owned());
             }
         });
     }
 
+    /// Ends [`Checks::pause_commands`] for a task that starts only now, so that its delay and its
+    /// grace period begin again.
+    pub(crate) fn restart_commands(&mut self, now: Instant) {
+        self.each(|checker| {
+            if checker.is_command() {
+                checker.restart(now);
+            }
+        });
+        if let Some((_, health)) = self.health.as_mut().filter(|(checker, _)| checker.is_command()) {
+            health.restart(now);
+        }
+    }
+
+    /// TCP checks connect to what `route` gives for their port, if that is anything.
+    pub(crate) fn redirect_tcp(&mut self, route: impl Fn(u16) -> Option<SocketAddr>) {
+        self.each(|checker| checker.redirect_tcp(&route));
+    }
+
+    /// The message for the task's statuses while its command checks cannot run.
+    pub(crate) fn pause_message(&self) -> Option<String> {
+        let obstacle = self.obstacle().filter(|_| self.is_pause_notable)?;
+        Some(format!("The task's command checks are paused: {}", obstacle.why))
+    }
+
+    fn pause_notable_at(&self) -> Option<Instant> {
+        self.obstacle().map(|obstacle| obstacle.since + pause::NOTABLE_PAUSE)
+    }
+
     /// What has kept a check from running for the longest time, if anything does.
-    pub(crate) fn obstacle(&self) -> Option<&checker::Obstacle> {
+    fn obstacle(&self) -> Option<&checker::Obstacle> {
         self.checkers().filter_map(Checker::obstacle).min_by_key(|obstacle| obstacle.since)
     }
 
@@ -175,12 +209,13 @@ impl Checks {
 
     /// Adds the descriptors to wait for.
     pub fn interests(&self, interests: &mut Vec<Interest>) {
-        interests.extend(self.checkers().filter_map(Checker::interest));
+        interests.extend(self.checkers().flat_map(Checker::interests));
     }
 
     /// When [`Checks::progress`] is due.
     pub fn deadline(&self) -> Option<Instant> {
-        self.checkers().filter_map(Checker::deadline).min()
+        let pause = self.pause_notable_at().filter(|_| !self.is_pause_notable);
+        self.checkers().filter_map(Checker::deadline).chain(pause).min()
     }
 
     /// Starts checks that are due, ends those that take too long, and reports results.
@@ -193,30 +228,38 @@ impl Checks {
         self.report(now, |checker| checker.reaped(now, pid, status))
     }
 
-    fn report(&mut self, now: Instant, step: impl Fn(&mut Checker) -> Option<checker::Outcome>) -> Vec<Report> {
+    fn report(&mut self, now: Instant, step: impl Fn(&mut Checker) -> Option<Finding>) -> Vec<Report> {
         let mut reports = Vec::new();
         if let Some((checker, before)) = &mut self.check
-            && let Some(outcome) = step(checker)
+            && let Some(finding) = step(checker)
         {
-            if outcome.is_ok() {
-                checker.blockage.succeeded();
-            }
-            let status = outcome.unwrap_or_else(|why| {
-                warning!("{} for task '{}' failed: {why}", checker.name(), checker.task_id());
-                checker.spec().empty_status()
-            });
+            let status = match finding {
+                Finding::Ended(Ok(status)) => {
+                    checker.blockage.succeeded();
+                    status
+                }
+                Finding::Ended(Err(why)) => {
+                    warning!("{} for task '{}' failed: {why}", checker.name(), checker.task_id());
+                    checker.spec().empty_status()
+                }
+                Finding::Overdue => checker.spec().empty_status(),
+            };
             if status != *before {
                 *before = status;
                 reports.push(Report::Check(Box::new(status)));
             }
         }
         if let Some((checker, health)) = &mut self.health
-            && let Some(outcome) = step(checker)
+            && let Some(finding) = step(checker)
         {
             let subject = format!("{} for task '{}'", checker.name(), checker.task_id());
-            let verdict = health.judge(now, outcome, &subject, &mut checker.blockage);
+            let verdict = match finding {
+                Finding::Ended(outcome) => health.judge(now, outcome, &subject, &mut checker.blockage),
+                Finding::Overdue => health.excuse(now, &subject),
+            };
             reports.extend(verdict.map(|verdict| Report::Health { healthy: verdict.healthy, kill: verdict.kill }));
         }
+        self.is_pause_notable = self.pause_notable_at().is_some_and(|at| at <= now);
         reports
     }
 }

@@ -5,6 +5,7 @@ use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use launch::container::refusal::NOT_SET_UP;
 use launch::identity::Identity;
 use proto::json::{Json, Sorted};
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
@@ -21,7 +22,7 @@ use crate::io::switchboard::{self, ContainerIo, Switchboard};
 use crate::provisioner::Program;
 use crate::secrets::launch_record::ResolvedVariables;
 use crate::steps::launch_info::Around;
-use crate::steps::release::Release;
+use crate::steps::release::{self, Release};
 use crate::steps::{capability_notes, confinement, launch_info};
 use crate::{Config, LauncherKind};
 
@@ -34,10 +35,12 @@ pub async fn run(
 ) -> Result<(), String> {
     // A check that entered its task's mount namespace earlier would see the host's files.
     let namespaces = &launch.isolated.enter_namespaces;
-    if namespaces.contains(&libc::CLONE_NEWNS)
-        && let Some(setup) = parent.as_ref().and_then(|parent| parent.setup.clone())
+    if let Some(parent) = parent
+        .as_ref()
+        .filter(|_| namespaces.contains(&libc::CLONE_NEWNS))
+        && !is_set_up(agent, parent).await?
     {
-        setup.wait().await;
+        return Err(format!("Failed to enter the container: {NOT_SET_UP}"));
     }
     let mut fork = Fork {
         agent: Arc::clone(agent),
@@ -58,6 +61,15 @@ pub async fn run(
     launch.container = container;
     launch.release = Some(release?);
     Ok(())
+}
+
+async fn is_set_up(agent: &Config, container: &Container) -> Result<bool, String> {
+    if let Some(setup) = container.setup.clone() {
+        return Ok(setup.wait().await);
+    }
+    let helper = container.pid();
+    let look = move || !helper.is_some_and(release::is_setting_up);
+    Ok(blocking::run(agent.logger.dependency(), look).await?)
 }
 
 /// Lets the helper run the command. Does not block.
@@ -293,7 +305,7 @@ fn helper_environment(
     });
     environment.extend([
         ("MESOS_CONTAINERIZER_LAUNCH_INFO".to_owned(), text),
-        ("MESOS_CONTAINERIZER_PIPE_READ".to_owned(), read.to_string()),
+        (release::PIPE_VARIABLE.to_owned(), read.to_string()),
         (
             "MESOS_CONTAINERIZER_PIPE_WRITE".to_owned(),
             write.to_string(),

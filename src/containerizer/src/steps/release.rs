@@ -2,6 +2,7 @@
 
 use std::io::{self, PipeReader, PipeWriter, Write};
 use std::os::fd::{AsRawFd, RawFd};
+use std::time::Duration;
 
 use launch::container::refusal;
 use launch::wait_status;
@@ -12,6 +13,13 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::ContainerId;
+
+/// How long a check or session waits for a helper to set up the task's mounts and root.
+/// A mount can hang.
+const SETUP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The variable that tells a helper its end of the pipe.
+pub const PIPE_VARIABLE: &str = "MESOS_CONTAINERIZER_PIPE_READ";
 
 /// Dropping it ends a helper that waits.
 pub struct Release {
@@ -71,9 +79,28 @@ impl AsRawFd for Release {
 pub struct Setup(watch::Receiver<()>);
 
 impl Setup {
-    pub async fn wait(mut self) {
-        let _ = tokio::time::timeout(refusal::SETUP_TIMEOUT, self.0.changed()).await;
+    /// Returns whether the work is over.
+    pub async fn wait(mut self) -> bool {
+        tokio::time::timeout(SETUP_TIMEOUT, self.0.changed())
+            .await
+            .is_ok()
     }
+}
+
+/// Whether a helper that an earlier agent started still has its end of the pipe. Blocks.
+pub fn is_setting_up(helper: i32) -> bool {
+    let environment = std::fs::read(format!("/proc/{helper}/environ")).unwrap_or_default();
+    let environment = String::from_utf8_lossy(&environment);
+    let mut variables = environment
+        .split('\0')
+        .filter_map(|variable| variable.split_once('='));
+    let Some((_, fd)) = variables.find(|(name, _)| *name == PIPE_VARIABLE) else {
+        return false;
+    };
+
+    // After its setup, a helper opens no socket that could get the same number.
+    let end = std::fs::read_link(format!("/proc/{helper}/fd/{fd}"));
+    end.is_ok_and(|end| end.to_string_lossy().starts_with("socket:"))
 }
 
 /// The answer that a released helper may give.

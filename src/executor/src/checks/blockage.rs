@@ -1,29 +1,27 @@
-//! Decides whether a blocked log excuses a check that failed or timed out.
+//! Decides whether a sandbox that hangs excuses a check that failed or timed out.
 //!
 //! A task that writes to a frozen disk stops answering, and a kill would not help it. But a task
-//! that prints faster than its logger reads delays the log too, and must still be killed if it is
-//! sick. The two differ in progress: a blocked log stays at one line, and a slow log catches up.
+//! that writes faster than its disk delays the sandbox too, and must still be killed if it is sick.
+//! The two differ in progress: a blocked sandbox stays at one request, and a slow one catches up.
 //!
 //! | The failed attempt | Is excused |
 //! |---|---|
-//! | Began before an earlier late line was written | Yes |
-//! | Has its own line written at once | No |
-//! | Has the first late line in a row of failures | Yes |
-//! | Has a late line again, although the log had caught up | No |
+//! | Began before an earlier late request was granted | Yes |
+//! | Has its own request granted at once | No |
+//! | Has the first late request in a row of failures | Yes |
+//! | Has a late request again, although the sandbox had caught up | No |
 
 use crate::hung_sandbox::Mark;
 
-/// What one check knows about the executor's log.
+/// What one check knows about the sandbox.
 #[derive(Debug, Default)]
 pub struct Blockage {
-    /// A late line that was not written when this attempt began.
+    /// A late request that was not granted when this attempt began.
     late: Option<Mark>,
-    /// Whether the line of the previous failure was late.
+    /// Whether the request of the previous failure was late.
     was_late: bool,
     /// The decision about this attempt, so that a timeout and its result are judged alike.
     is_excused: Option<bool>,
-    /// Whether the framework has been told of a failure since `late` was logged.
-    is_reported: bool,
 }
 
 impl Blockage {
@@ -33,38 +31,24 @@ impl Blockage {
         self.is_excused = None;
     }
 
-    /// Whether this attempt is known to overlap a blockage. It then logs nothing, because a slow
-    /// log would fall further behind with each failure.
-    pub fn is_known(&self) -> bool {
-        self.late.is_some() && self.is_excused != Some(false)
-    }
-
-    /// Judges a failed attempt. `log` logs the failure, unless the attempt is judged without that.
-    pub fn excuses(&mut self, log: impl FnOnce() -> Mark) -> bool {
-        if self.is_known() {
-            return true;
-        }
-
-        let mark = log();
+    /// Judges a failed attempt. `request` asks the sandbox, unless that is known to hang.
+    pub fn excuses(&mut self, request: impl FnOnce() -> Mark) -> bool {
         if let Some(is_excused) = self.is_excused {
             return is_excused;
         }
+        if self.late.is_some() {
+            return true;
+        }
 
+        let mark = request();
         let is_late = !mark.is_written();
         let is_excused = is_late && !self.was_late;
         *self = Blockage {
             late: is_late.then_some(mark),
             was_late: is_late,
             is_excused: Some(is_excused),
-            is_reported: false,
         };
         is_excused
-    }
-
-    /// Returns `true` once for each blockage. Frameworks such as Marathon count the statuses of
-    /// an unhealthy task, and kill it themselves.
-    pub fn take_report(&mut self) -> bool {
-        !std::mem::replace(&mut self.is_reported, true)
     }
 
     /// The attempt has succeeded.
@@ -83,7 +67,7 @@ mod tests {
         mark
     }
 
-    /// Whether a new attempt that fails is excused, if its line has this mark.
+    /// Whether a new attempt that fails is excused, if its request has this mark.
     fn fail(blockage: &mut Blockage, mark: &Mark) -> bool {
         blockage.begin_attempt();
         blockage.excuses(|| mark.clone())
@@ -102,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_is_always_late_but_catches_up_excuses_one_failure() {
+    fn a_sandbox_that_is_always_late_but_catches_up_excuses_one_failure() {
         let mut blockage = Blockage::default();
         let excused = [(); 3].map(|()| {
             let slow = Mark::default();
@@ -115,16 +99,5 @@ mod tests {
 
         blockage.succeeded();
         assert!(fail(&mut blockage, &Mark::default()));
-    }
-
-    #[test]
-    fn a_blockage_is_reported_once_although_the_task_recovers_in_between() {
-        let (mut blockage, frozen) = (Blockage::default(), Mark::default());
-        assert!(fail(&mut blockage, &frozen) && blockage.take_report());
-        blockage.succeeded();
-        assert!(fail(&mut blockage, &frozen) && !blockage.take_report());
-
-        frozen.set_written();
-        assert!(fail(&mut blockage, &Mark::default()) && blockage.take_report());
     }
 }

@@ -1,5 +1,6 @@
 //! One check again and again: wait, probe, report.
 
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use launch::{info, warning};
@@ -7,6 +8,7 @@ use proto::mesos::{CheckStatusInfo, ContainerId};
 
 use super::blockage::Blockage;
 use super::http::{self, Request};
+use super::output::Output;
 use super::probe::{Ending, Probe};
 use super::spec::{Spec, Target};
 use super::Place;
@@ -19,6 +21,15 @@ const SHORTEST_EXTENSION: Duration = Duration::from_secs(1);
 
 /// A result, or why there is none.
 pub type Outcome = Result<CheckStatusInfo, String>;
+
+/// What a step of a check has found.
+#[derive(Debug, PartialEq)]
+pub enum Finding {
+    /// A probe has ended.
+    Ended(Outcome),
+    /// A command has exceeded its timeout while the sandbox hangs, and runs on.
+    Overdue,
+}
 
 /// Something other than the task keeps a check from having a result.
 pub struct Obstacle {
@@ -50,6 +61,8 @@ pub struct Checker {
     request: Option<Request>,
     /// Only a change is logged.
     last_result: Option<CheckStatusInfo>,
+    /// Set once a command has started as a child of the executor.
+    output: Option<Output>,
     pub(super) blockage: Blockage,
 }
 
@@ -77,6 +90,7 @@ impl Checker {
             first_probe,
             request,
             last_result: None,
+            output: None,
             blockage: Blockage::default(),
         }
     }
@@ -108,11 +122,12 @@ impl Checker {
     }
 
     /// What to wait for.
-    pub fn interest(&self) -> Option<Interest> {
-        match &self.state {
+    pub fn interests(&self) -> impl Iterator<Item = Interest> {
+        let probe = match &self.state {
             State::Waiting(_) | State::Paused => None,
             State::Probing { probe, .. } => probe.interest(),
-        }
+        };
+        probe.into_iter().chain(self.output.as_ref().map(Output::interest))
     }
 
     /// When [`Checker::progress`] is due.
@@ -138,8 +153,30 @@ impl Checker {
         }
     }
 
+    /// Ends a pause, and waits for the initial delay again.
+    pub fn restart(&mut self, now: Instant) {
+        self.first_probe = now + self.spec.delay.to_std();
+        self.resume(now);
+    }
+
+    /// Whether it runs a command.
+    pub fn is_command(&self) -> bool {
+        matches!(self.spec.target, Target::Command(_))
+    }
+
+    /// A TCP check connects to what `route` gives for its port, if that is anything.
+    pub fn redirect_tcp(&mut self, route: impl Fn(u16) -> Option<SocketAddr>) {
+        if let Target::Tcp { address } = &mut self.spec.target {
+            *address = route(address.port()).unwrap_or(*address);
+        }
+    }
+
     /// Begins or ends a probe.
-    pub fn progress(&mut self, now: Instant, ready: &Ready) -> Option<Outcome> {
+    pub fn progress(&mut self, now: Instant, ready: &Ready) -> Option<Finding> {
+        if let Some(output) = self.output.as_ref().filter(|one| ready.readable(one.interest().fd)) {
+            output.copy();
+        }
+
         match &mut self.state {
             State::Waiting(at) if *at <= now => match self.start() {
                 Ok(probe) => {
@@ -165,29 +202,34 @@ impl Checker {
                 *deadline = None;
                 let timeout = self.spec.timeout.unwrap_or(stout::Duration::MAX);
 
-                // A command that prints cannot finish while the sandbox hangs. Nor could it be
-                // killed, so it goes on.
+                // A command that writes to a sandbox that hangs cannot be killed, so it goes on.
                 if matches!(self.spec.target, Target::Command(_)) && !probe.is_starting() {
-                    let log = || {
+                    let request = || {
                         warning!("{} for task '{}' has not finished in {timeout}", self.spec.name, self.task_id);
-                        Mark::queue()
+                        Mark::request()
                     };
-                    if self.blockage.excuses(log) {
+                    if self.blockage.excuses(request) {
                         self.blockage.begin_attempt();
                         *deadline = Some(now + timeout.to_std().max(SHORTEST_EXTENSION));
-                        return None;
+                        return Some(Finding::Overdue);
                     }
                 }
 
                 let why = format!("{} timed out after {timeout}", probe.what());
-                let ending = probe.expire(now, why)?;
-                self.done(now, ending)
+                if let Some(ending) = probe.expire(now, why) {
+                    return self.done(now, ending);
+                }
+                // The agent can take any time, for example if its work directory hangs.
+                if matches!(probe, Probe::Session(_)) {
+                    self.note_obstacle(now, "the agent has not started or ended the command".to_owned());
+                }
+                None
             }
         }
     }
 
     /// A child ended, perhaps the probe's.
-    pub fn reaped(&mut self, now: Instant, pid: i32, status: i32) -> Option<Outcome> {
+    pub fn reaped(&mut self, now: Instant, pid: i32, status: i32) -> Option<Finding> {
         let State::Probing { probe, .. } = &mut self.state else { return None };
         let ending = probe.reaped(now, pid, status)?;
         self.done(now, ending)
@@ -197,7 +239,10 @@ impl Checker {
         self.blockage.begin_attempt();
         match &self.request {
             Some(request) => Probe::request(request, &self.place),
-            None => Probe::start(&self.spec.target, &self.place, self.leftover.clone(), self.docker_socket.as_deref()),
+            None => {
+                let (leftover, socket) = (self.leftover.clone(), self.docker_socket.as_deref());
+                Probe::start(&self.spec.target, &self.place, leftover, socket, &mut self.output)
+            }
         }
     }
 
@@ -207,8 +252,10 @@ impl Checker {
         }
     }
 
-    fn done(&mut self, now: Instant, ending: Ending) -> Option<Outcome> {
+    fn done(&mut self, now: Instant, ending: Ending) -> Option<Finding> {
         self.leave(State::Waiting(now + self.spec.interval.to_std()));
+        // A command's last words come before its result, which can end the checks.
+        self.output.iter().for_each(Output::copy);
         match ending {
             Ending::Result(outcome) => {
                 self.obstacle = None;
@@ -218,7 +265,7 @@ impl Checker {
                 {
                     info!("{} for task '{}' returned: {}", self.spec.name, self.task_id, shown(status));
                 }
-                Some(outcome)
+                Some(Finding::Ended(outcome))
             }
             // The probe is repeated with its full timeout. Later ones use `curl` too, so that the task gets no request twice.
             Ending::NeedsCurl => {
@@ -258,6 +305,6 @@ mod tests {
         let mut after = |seconds| checker.progress(began + Duration::from_secs(seconds), &Ready::default());
         assert_eq!(after(0), None);
         assert_eq!(after(4), None);
-        assert_eq!(after(5), Some(Err("Command timed out after 5secs".to_owned())));
+        assert_eq!(after(5), Some(Finding::Ended(Err("Command timed out after 5secs".to_owned()))));
     }
 }

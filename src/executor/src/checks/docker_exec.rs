@@ -14,6 +14,7 @@ use linux::process::{self, Stat};
 use proto::mesos::CommandInfo;
 
 use super::checker::Outcome;
+use super::output::Output;
 use super::probe::{Ending, command_outcome, start_command};
 use crate::docker_ping::{Outage, Ping};
 use crate::net::{Head, Interest, Ready};
@@ -74,6 +75,7 @@ pub struct Exec {
     socket: String,
     client: CommandInfo,
     environment: BTreeMap<String, String>,
+    output: Output,
     /// `NAME=value` in the command's environment, until it is known to have exited.
     marker: Option<String>,
     /// The uptime before the command started.
@@ -89,12 +91,14 @@ impl Exec {
         socket: &str,
         client: CommandInfo,
         environment: &BTreeMap<String, String>,
+        output: &Output,
     ) -> Result<Exec, Ending> {
         let now = Instant::now();
         let exec = Exec {
             socket: socket.to_owned(),
             client,
             environment: environment.clone(),
+            output: output.clone(),
             marker: None,
             began: process::uptime().unwrap_or_default(),
             step: Step::Starting { since: now },
@@ -181,7 +185,8 @@ impl Exec {
                 .insert(format!("MESOS_CHECK_ID={}", show(&uuids.next_uuid())));
             words.insert(index + 1, format!("--env={marker}"));
         }
-        self.step = Step::Running(start_command(&self.client, &self.environment)?);
+        let client = start_command(&self.client, &self.environment, &self.output)?;
+        self.step = Step::Running(client);
         Ok(())
     }
 

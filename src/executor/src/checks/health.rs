@@ -27,8 +27,8 @@ pub struct Health {
     limit: u32,
     /// Whether it never was well.
     initializing: bool,
-    /// Whether the last verdict was that it is well.
-    is_healthy: bool,
+    /// The last verdict.
+    is_healthy: Option<bool>,
     failures: u32,
 }
 
@@ -36,7 +36,7 @@ impl Health {
     /// A task that started now.
     pub fn new(now: Instant, check: &HealthCheck) -> Health {
         let grace = Duration::from_secs_f64(check.grace_period_seconds()).unwrap_or(Duration::ZERO);
-        Health { start: now, grace, limit: check.consecutive_failures(), initializing: true, is_healthy: false, failures: 0 }
+        Health { start: now, grace, limit: check.consecutive_failures(), initializing: true, is_healthy: None, failures: 0 }
     }
 
     /// Takes a result; gives a verdict if the task's health is news. `subject` names the check and its task.
@@ -45,31 +45,44 @@ impl Health {
             blockage.succeeded();
             self.initializing = false;
             self.failures = 0;
-            let was_healthy = std::mem::replace(&mut self.is_healthy, true);
+            let was_healthy = self.is_healthy.replace(true) == Some(true);
             return (!was_healthy).then_some(Verdict { healthy: true, kill: false });
         };
 
-        let is_excused = blockage.excuses(|| {
-            warning!("{subject} failed: {why}");
-            Mark::queue()
-        });
-        let in_grace = self.grace > Duration::ZERO && now - self.start <= self.grace.to_std();
-        if self.initializing && in_grace {
+        // The line comes first, because a disk that has stalled shows only in a write that hangs.
+        warning!("{subject} failed: {why}");
+        let is_excused = blockage.excuses(Mark::request);
+        if self.is_in_grace_period(now) {
             info!("Ignoring failure of {subject}: still in grace period");
             return None;
         }
+        if is_excused {
+            return self.excuse(now, subject);
+        }
 
-        let is_first = blockage.take_report();
-        if !is_excused {
-            self.failures += 1;
-            warning!("{subject} failed {} times consecutively", self.failures);
-        } else if is_first {
-            warning!("Not counting failures of {subject} while the sandbox or the container logger takes no writes");
-        } else {
+        self.failures += 1;
+        warning!("{subject} failed {} times consecutively", self.failures);
+        self.is_healthy = Some(false);
+        Some(Verdict { healthy: false, kill: self.failures >= self.limit })
+    }
+
+    /// Takes a failure that does not count. It is reported unless the last verdict was bad already,
+    /// because frameworks such as Marathon count such statuses, and kill the task themselves.
+    pub fn excuse(&mut self, now: Instant, subject: &str) -> Option<Verdict> {
+        if self.is_in_grace_period(now) || self.is_healthy.replace(false) == Some(false) {
             return None;
         }
-        self.is_healthy = false;
-        Some(Verdict { healthy: false, kill: !is_excused && self.failures >= self.limit })
+        warning!("Not counting failures of {subject} while the sandbox takes no writes");
+        Some(Verdict { healthy: false, kill: false })
+    }
+
+    /// The grace period begins again.
+    pub fn restart(&mut self, now: Instant) {
+        self.start = now;
+    }
+
+    fn is_in_grace_period(&self, now: Instant) -> bool {
+        self.initializing && self.grace > Duration::ZERO && now - self.start <= self.grace.to_std()
     }
 }
 
@@ -133,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_blocked_log_gives_one_report_and_no_kill() {
+    fn a_sandbox_that_hangs_gives_one_report_for_each_relapse_and_no_kill() {
         let now = Instant::now();
         let (mut health, mut blockage, frozen) = (health(now, 0.0, 1), Blockage::default(), Mark::default());
         blockage.excuses(|| frozen.clone());
@@ -141,7 +154,8 @@ mod tests {
             blockage.begin_attempt();
             health.judge(now, exit(code), "check", &mut blockage)
         };
-        assert_eq!([0, 1, 1, 0, 1, 0].map(&mut judge), [Some(WELL), Some(ILL), None, Some(WELL), None, None]);
+        assert_eq!([0, 1, 1].map(&mut judge), [Some(WELL), Some(ILL), None]);
+        assert_eq!([0, 1, 1].map(&mut judge), [Some(WELL), Some(ILL), None]);
 
         frozen.set_written();
         assert_eq!(judge(1), Some(Verdict { healthy: false, kill: true }));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Instant;
 
 use launch::program::{self, Call, Running};
@@ -19,6 +19,7 @@ use super::Place;
 use super::checker::Outcome;
 use super::docker_exec::{self, Exec};
 use super::http::{Exchange, Request, Verdict, curl_is_configured};
+use super::output::Output;
 use super::session::Session;
 use super::spec::Target;
 use crate::net::{Interest, Ready};
@@ -51,20 +52,32 @@ pub enum Probe {
 
 impl Probe {
     /// Starts a probe. `leftover` is the container of an earlier one, which has to be removed.
-    pub fn start(target: &Target, place: &Place, leftover: Option<ContainerId>, docker_socket: Option<&str>) -> Result<Probe, Ending> {
+    /// `output` is opened for the first command that needs it.
+    pub fn start(
+        target: &Target,
+        place: &Place,
+        leftover: Option<ContainerId>,
+        docker_socket: Option<&str>,
+        output: &mut Option<Output>,
+    ) -> Result<Probe, Ending> {
         let failed = |why| Ending::Result(Err(why));
         match target {
             Target::Command(command) => match place {
-                Place::Here { environment } => start_command(&with_plain_secrets(command), environment).map(Probe::Command),
-                Place::Image(task) => start_process(task.inside(with_plain_secrets(command))).map(Probe::Command),
+                Place::Here { environment } => {
+                    start_command(&with_plain_secrets(command), environment, open(output)?).map(Probe::Command)
+                }
+                Place::Image(task) => {
+                    start_process(task.inside(with_plain_secrets(command)), open(output)?).map(Probe::Command)
+                }
                 Place::Nested { agent, container } => {
                     Session::start(agent, container, command, leftover).map(|session| Probe::Session(Box::new(session)))
                 }
                 Place::Docker { docker, container, environment, .. } => {
                     let client = docker_exec::client(docker, container, command);
+                    let output = open(output)?;
                     match docker_socket {
-                        Some(socket) => Exec::start(socket, client, environment).map(|exec| Probe::Exec(Box::new(exec))),
-                        None => start_command(&client, environment).map(Probe::Command),
+                        Some(socket) => Exec::start(socket, client, environment, output).map(|exec| Probe::Exec(Box::new(exec))),
+                        None => start_command(&client, environment, output).map(Probe::Command),
                     }
                 }
             },
@@ -169,6 +182,7 @@ fn with_plain_secrets(command: &CommandInfo) -> CommandInfo {
 pub fn start_command(
     info: &CommandInfo,
     environment: &BTreeMap<String, String>,
+    output: &Output,
 ) -> Result<Running, Ending> {
     let mut command = if info.shell() {
         let mut shell = program::command("sh");
@@ -186,14 +200,22 @@ pub fn start_command(
     if let Some(environment) = &info.environment {
         command.envs(environment.variables.iter().map(|variable| (&variable.name, variable.value())));
     }
-    start_process(command)
+    start_process(command, output)
 }
 
-fn start_process(command: Command) -> Result<Running, Ending> {
-    // Both outputs go where the executor's log lines go.
-    let output = || std::io::stderr().as_raw_fd();
-    let stdout = duplicate(output()).map_err(|why| Ending::Result(Err(why)))?;
-    Running::start(Call::from(command).stdout(stdout).stderr(Stdio::inherit())).map_err(|error| Ending::Result(not_started(&error)))
+fn start_process(command: Command, output: &Output) -> Result<Running, Ending> {
+    let stream = || output.stream().map_err(no_pipe);
+    let call = Call::from(command).stdout(stream()?).stderr(stream()?);
+    Running::start(call).map_err(|error| Ending::Result(not_started(&error)))
+}
+
+fn open(output: &mut Option<Output>) -> Result<&Output, Ending> {
+    let opened = output.take().map_or_else(Output::new, Ok).map_err(no_pipe)?;
+    Ok(output.insert(opened))
+}
+
+fn no_pipe(error: std::io::Error) -> Ending {
+    Ending::Result(Err(format!("Failed to create a pipe: {}", stout::strerror(&error))))
 }
 
 /// As in 1.11.0, a program that cannot be executed has the error number as its exit code. A shortage gives no result.
@@ -206,14 +228,6 @@ fn not_started(error: &program::Error) -> Outcome {
             warning!("{why}");
             command_outcome(wait_status::from_exit_code(errno))
         }
-    }
-}
-
-fn duplicate(fd: i32) -> Result<Stdio, String> {
-    // SAFETY: the new descriptor is owned by nobody else.
-    unsafe {
-        let copy = libc::fcntl(fd, libc::F_DUPFD_CLOEXEC, 3);
-        Errno::result(copy).map(|fd| Stdio::from(OwnedFd::from_raw_fd(fd))).map_err(|errno| errno.desc().to_owned())
     }
 }
 

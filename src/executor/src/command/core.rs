@@ -19,6 +19,7 @@ use stout::Duration;
 use super::kill::Kill;
 use super::status;
 use crate::Session;
+use crate::checks::Pause;
 pub use crate::clock::Now;
 use crate::uuid::show;
 
@@ -112,6 +113,7 @@ pub struct CommandExecutor {
     exited: Option<orphans::Exited>,
     completion: Option<(Instant, Duration)>,
     last_status: Option<TaskStatus>,
+    pause: Pause,
     give_up: Option<Instant>,
     effects: Vec<Effect>,
 }
@@ -130,6 +132,7 @@ impl CommandExecutor {
             exited: None,
             completion: None,
             last_status: None,
+            pause: Pause::default(),
             give_up: None,
             effects: Vec::new(),
         }
@@ -283,10 +286,24 @@ impl CommandExecutor {
         }
     }
 
+    /// `message` says why the task's checks cannot run. `None` if they can.
+    pub(crate) fn checks_paused(&mut self, now: Now, message: Option<String>) -> Vec<Effect> {
+        if let Some(status) = self.status_while_running()
+            && let Some(text) = self.pause.change(message)
+        {
+            self.log(Severity::Warning, text.clone());
+            if let Some(status) = Pause::announce(text, status) {
+                self.update(now, status);
+            }
+        }
+        std::mem::take(&mut self.effects)
+    }
+
     /// The last status, which results of checks are added to; nothing once the task is being killed.
     fn status_while_running(&self) -> Option<TaskStatus> {
         let running = matches!(self.phase, Phase::Running { .. }) && self.kill.is_none() && self.exited.is_none();
-        self.last_status.clone().filter(|_| running)
+        let last = self.last_status.clone().filter(|_| running)?;
+        Some(TaskStatus { message: self.pause.message(), ..last })
     }
 
     fn timed_out(&mut self, now: Now) {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::PipeWriter;
+use std::os::fd::AsRawFd;
 use std::time::Instant;
 
 use launch::container::refusal;
@@ -16,7 +17,8 @@ use super::plan::{self, TaskSettings};
 use super::{home, spawn};
 use crate::checks::{Checks, Place, Report};
 use crate::helper::{self, ImageTask};
-use crate::{hung_sandbox, net};
+use crate::hung_sandbox;
+use crate::net::{self, Interest};
 use crate::program::{self, ChildSignals};
 use crate::{Environment, Failed, Notice, Transport, v0, v1};
 
@@ -47,7 +49,7 @@ fn run(flags: &TaskFlags, mut variables: BTreeMap<String, String>) -> Result<i32
         Box::new(v0::Driver::start(environment, now)?)
     };
     let mut shell =
-        Shell { flags, settings, variables, transport, executor, checks: Checks::default(), task: None, daemons: Vec::new(), control: None, in_image: None, blocked_programs, command: None, exit: None };
+        Shell { flags, settings, variables, transport, executor, checks: Checks::default(), task: None, daemons: Vec::new(), control: None, is_setting_up: false, in_image: None, blocked_programs, command: None, exit: None };
     Ok(shell.run(&children))
 }
 
@@ -73,6 +75,8 @@ struct Shell<'a> {
     daemons: Vec<i32>,
     /// Where its helper tells of a refusal.
     control: Option<PipeWriter>,
+    /// Whether command checks wait for the helper to set up the task's mounts and root.
+    is_setting_up: bool,
     /// Until its checks start.
     in_image: Option<Box<ImageTask>>,
     /// The programs of the task's image that it cannot execute.
@@ -94,6 +98,8 @@ impl Shell<'_> {
             interests.push(children.interest());
             self.transport.interests(&mut interests);
             self.checks.interests(&mut interests);
+            let setup = self.control.as_ref().filter(|_| self.is_setting_up).map(AsRawFd::as_raw_fd);
+            interests.extend(setup.map(|fd| Interest { fd, write: false }));
             let deadlines = [self.executor.next_timeout(), self.transport.deadline(), self.checks.deadline()];
             let deadline = deadlines.into_iter().flatten().min();
             let ready = net::wait(&interests, deadline.map(|at| at.saturating_duration_since(Instant::now())));
@@ -106,7 +112,15 @@ impl Shell<'_> {
                 }
                 self.check_orphans(now);
             }
-            for report in self.checks.progress(now, &ready) {
+            if setup.is_some_and(|fd| ready.readable(fd)) {
+                self.is_setting_up = false;
+                self.checks.restart_commands(now);
+            }
+            let reports = self.checks.progress(now, &ready);
+            for effect in self.executor.checks_paused(program::now(now), self.checks.pause_message()) {
+                self.act(now, effect);
+            }
+            for report in reports {
                 self.decide(now, report.into());
             }
             if self.executor.next_timeout().is_some_and(|at| at <= now) {
@@ -178,15 +192,14 @@ impl Shell<'_> {
             Effect::Log(severity, text) => log::write(severity, file!(), line!(), format_args!("{text}")),
             Effect::Launch(task) => return Some(Input::Launched(self.launch(&task))),
             Effect::StartChecks(task) => {
-                // A command check that started earlier would see the host's files.
-                let mut now = now;
-                let runs_command = task.health_check.iter().any(|check| check.command.is_some()) || task.check.iter().any(|check| check.command.is_some());
-                if let Some(control) = self.control.as_ref().filter(|_| runs_command) {
-                    refusal::wait_for_setup(control);
-                    now = Instant::now();
-                }
                 let place = self.in_image.take().map_or_else(|| Place::Here { environment: self.variables.clone() }, Place::Image);
                 self.checks.start(now, &task, &place);
+
+                // Until the helper answers or closes its end, a command would see the host's files.
+                self.is_setting_up = self.control.is_some();
+                if self.is_setting_up {
+                    self.checks.pause_commands(now, refusal::NOT_SET_UP);
+                }
             }
             Effect::StopChecks => self.checks.stop(),
             Effect::Terminate(pid) => {

@@ -21,6 +21,7 @@ use proto::mesos::{
 use stout::Duration;
 
 use crate::agent_api::{Answer, Unanswered};
+use crate::checks::Pause;
 use crate::clock::Now;
 use crate::Session;
 use crate::uuid::show;
@@ -172,6 +173,7 @@ struct Child {
     /// Whether others of the group were killed because of one, so that this one's end is no further reason.
     group_ends: bool,
     last_status: TaskStatus,
+    pause: Pause,
 }
 
 /// The executor's state.
@@ -396,10 +398,26 @@ impl DefaultExecutor {
         }
     }
 
+    /// `message` says why the task's checks cannot run. `None` if they can.
+    pub(super) fn checks_paused(&mut self, now: Now, task: &TaskId, message: Option<String>) -> Vec<Effect> {
+        // Without an agent, the status would arrive only after the pause.
+        if self.session.is_subscribed()
+            && let Some(text) = self.child(task).and_then(|child| child.pause.change(message))
+            && let Some(status) = self.status_while_running(task)
+        {
+            self.log(Severity::Warning, format!("Task '{}': {text}", task.value));
+            if let Some(status) = Pause::announce(text, status) {
+                self.forward(now, status);
+            }
+        }
+        std::mem::take(&mut self.effects)
+    }
+
     /// The last status, which results of checks are added to; nothing once the task is being killed.
     fn status_while_running(&mut self, task: &TaskId) -> Option<TaskStatus> {
         let child = self.child(task)?;
-        (child.launch == Launch::Launched && child.kill.is_none()).then(|| child.last_status.clone())
+        let is_running = child.launch == Launch::Launched && child.kill.is_none();
+        is_running.then(|| TaskStatus { message: child.pause.message(), ..child.last_status.clone() })
     }
 
     fn timed_out(&mut self, now: Now) {

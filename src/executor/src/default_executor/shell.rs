@@ -127,13 +127,19 @@ impl Shell {
     }
 
     fn check(&mut self, now: Instant, step: impl Fn(&mut Checks) -> Vec<Report>) {
-        let mut inputs = Vec::new();
+        let (mut inputs, mut effects) = (Vec::new(), Vec::new());
         for (task, checks) in &mut self.checks {
             let task = TaskId { value: task.clone() };
             inputs.extend(step(checks).into_iter().map(|report| match report {
                 Report::Check(status) => Input::Check(task.clone(), status),
                 Report::Health { healthy, kill } => Input::Health { task: task.clone(), healthy, kill },
             }));
+            effects.extend(self.executor.checks_paused(program::now(now), &task, checks.pause_message()));
+        }
+
+        // The end of a pause comes first, so that the status with the new result does not mention it.
+        for effect in effects {
+            self.act(now, effect);
         }
         inputs.into_iter().for_each(|input| self.decide(now, input));
     }

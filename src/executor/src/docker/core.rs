@@ -22,6 +22,7 @@ use proto::mesos::{
 use stout::Duration;
 
 use crate::Session;
+use crate::checks::Pause;
 use crate::clock::Now;
 
 /// How long docker may take to tell about a container when something waits for that.
@@ -143,8 +144,7 @@ pub struct DockerExecutor {
     /// The last results of the health check and the check.
     healthy: Option<bool>,
     check: Option<CheckStatusInfo>,
-    /// The message of each status while checks are paused.
-    pause: Option<String>,
+    pause: Pause,
     /// How `docker run` ended, before docker told about the container.
     ended: Option<i32>,
     /// When something has waited long enough for `docker inspect`.
@@ -175,7 +175,7 @@ impl DockerExecutor {
             detached: false,
             healthy: None,
             check: None,
-            pause: None,
+            pause: Pause::default(),
             ended: None,
             inspect_by: None,
             explain_by: None,
@@ -375,7 +375,7 @@ impl DockerExecutor {
     fn status_while_running(&self) -> Option<TaskStatus> {
         let task = self.task.as_ref().filter(|_| self.phase == Phase::Running && self.kill.is_none())?;
         let running = self.session.status(task, TaskState::TaskRunning);
-        Some(TaskStatus { container_status: self.container_status(), message: self.pause.clone(), ..running })
+        Some(TaskStatus { container_status: self.container_status(), message: self.pause.message(), ..running })
     }
 
     /// Sends a status; gives its UUID.

@@ -1,6 +1,7 @@
 //! The program `mesos-docker-executor`: the loop around [`super::core`].
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::os::fd::AsRawFd;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -37,9 +38,6 @@ const POLL_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// How long the daemon may take to respond before a kill goes on without it.
 const PING_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
-
-/// A shorter pause of checks, as in a quick restart of Docker, causes no status update.
-const NOTABLE_PAUSE: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// The exit codes of a `docker run` that has lost the daemon. A container can have them too.
 const CLIENT_FAILURES: [i32; 2] = [1, 125];
@@ -132,6 +130,7 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
         is_confirmed: false,
         is_unseen: false,
         is_on_host_network: false,
+        endpoints: Vec::new(),
         unreachable: None,
         exited: None,
         memory: None,
@@ -176,6 +175,8 @@ struct Shell<'a> {
     /// Docker has named a process that was never seen here, so only Docker can report its exit.
     is_unseen: bool,
     is_on_host_network: bool,
+    /// The container's addresses, each with its gateway.
+    endpoints: Vec<(Ipv4Addr, Ipv4Addr)>,
     /// What the task's statuses say if its HTTP and TCP checks cannot enter its network.
     unreachable: Option<String>,
     exited: Option<Exited>,
@@ -306,6 +307,7 @@ impl Shell<'_> {
             self.is_confirmed = pid.is_some_and(|pid| self.identity.contains(pid));
             self.is_unseen = pid.is_some_and(|pid| !self.identity.confirms(pid));
             self.is_on_host_network = found.as_ref().is_some_and(|(_, output)| docker::is_on_host_network(output));
+            self.endpoints = found.as_ref().map(|(_, output)| docker::endpoints(output)).unwrap_or_default();
             let signal = found.as_ref().and_then(|(_, output)| docker::stop_signal(output));
             self.stop_signal = signal.as_deref().and_then(signal_number).unwrap_or(libc::SIGTERM);
             if let Some(ended) = self.run_ended.filter(|_| self.container_runs()) {
@@ -351,9 +353,7 @@ impl Shell<'_> {
 
     /// The end of a pause comes first, so that the status with the new result does not mention it.
     fn report_checks(&mut self, now: Instant, reports: Vec<Report>) {
-        let outage = self.checks.obstacle().filter(|obstacle| obstacle.since + NOTABLE_PAUSE <= now);
-        let commands = || outage.map(|obstacle| format!("The task's command checks are paused: {}", obstacle.why));
-        let message = self.unreachable.clone().or_else(commands);
+        let message = self.unreachable.clone().or_else(|| self.checks.pause_message());
         let effects = self.executor.checks_paused(program::now(now), message);
         self.execute(now, effects);
 
@@ -554,11 +554,13 @@ impl Shell<'_> {
 
         // In another PID namespace, that ID can belong to any process.
         let network = if self.is_unseen { Err(Unreachable::Unseen) } else { check_network::open(pid) };
+        let mut address = None;
         let network = match network {
             Ok(network) => Some(Arc::new(network)),
             Err(_) if self.is_on_host_network => None,
             Err(why) => {
-                let result = check_network::remove_checks_that_need_it(&mut task);
+                address = check_network::direct_address(&self.settings.docker.socket, &self.endpoints);
+                let result = check_network::remove_checks_that_need_it(&mut task, address);
                 // A container that has just ended has no network either.
                 let result = result.filter(|_| self.is_unseen || self.container_runs());
                 self.unreachable = result.map(|result| format!("The task's {result}, because {why}"));
@@ -574,6 +576,7 @@ impl Shell<'_> {
             user: self.settings.user,
         };
         self.checks.start(now, &task, &place);
+        self.checks.redirect_tcp(|port| Some((address?, check_network::container_port(&task, port.into())?).into()));
     }
 
     fn stop(&mut self, now: Instant, patience: Duration) -> Result<(), String> {

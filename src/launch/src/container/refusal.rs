@@ -7,17 +7,14 @@
 use std::io::{self, PipeReader, PipeWriter};
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::net::UnixStream;
-use std::time::{Duration, Instant};
 
 use nix::sys::socket::{MsgFlags, recv, send};
-
-use crate::net::{self, Interest};
 
 /// Bytes of an answer. Its end names the guard.
 const LONGEST: usize = 4096;
 
-/// How long a check or session waits for a helper to set up the task's mounts and root. A mount can hang.
-pub const SETUP_TIMEOUT: Duration = Duration::from_secs(5);
+/// Why no check or session can enter a task whose helper has not closed the pipe.
+pub const NOT_SET_UP: &str = "the task's mounts and root are not set up yet";
 
 /// A control pipe on which the helper can answer: its end, and the parent's.
 pub fn pipe() -> io::Result<(PipeReader, PipeWriter)> {
@@ -34,16 +31,6 @@ pub(super) fn report(control: &impl AsRawFd, failure: &str) {
         end,
         MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL,
     );
-}
-
-/// Blocks until the helper has answered or closed its end, for at most [`SETUP_TIMEOUT`].
-pub fn wait_for_setup(control: &impl AsRawFd) {
-    let (fd, deadline) = (control.as_raw_fd(), Instant::now() + SETUP_TIMEOUT);
-    while let Some(left) = deadline.checked_duration_since(Instant::now()) {
-        if net::wait(&[Interest { fd, write: false }], Some(left)).readable(fd) {
-            return;
-        }
-    }
 }
 
 /// What the helper has answered. Does not wait.

@@ -49,6 +49,7 @@ impl DefaultExecutor {
                 acknowledged: false,
                 group_ends: false,
                 last_status: TaskStatus::default(),
+                pause: crate::checks::Pause::default(),
             });
             self.forward(now, starting);
             let call = calls::launch(&task, &container, &self.container_ip);

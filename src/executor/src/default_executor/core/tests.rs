@@ -362,3 +362,26 @@ fn a_group_that_never_reached_the_agent_is_lost() {
         assert_eq!(h.trace(), ["stop checks one", state]);
     }
 }
+
+#[test]
+fn a_pause_of_checks_is_announced_once_and_adds_no_failure() {
+    let mut harness = Harness::running("", &["t"]);
+    let task = TaskId { value: "t".to_owned() };
+    let now = Now { instant: harness.start, unix: 1000.0 };
+    let sent = |effects: Vec<Effect>| {
+        let status = effects.into_iter().find_map(|effect| match effect {
+            Effect::Send(call) => Some(call.update?.status),
+            _ => None,
+        });
+        status.map(|status| (status.healthy, status.message.unwrap_or_default()))
+    };
+    let health = |healthy| Input::Health { task: task.clone(), healthy, kill: false };
+    let (executor, paused) = (&mut harness.executor, || Some("paused".to_owned()));
+
+    executor.handle(now, health(true));
+    assert_eq!(sent(executor.checks_paused(now, &task, paused())), Some((Some(true), "paused".to_owned())));
+    assert_eq!(sent(executor.checks_paused(now, &task, paused())), None);
+    assert!(sent(executor.checks_paused(now, &task, None)).unwrap().1.contains("run again"));
+    assert_eq!(sent(executor.handle(now, health(false))), Some((Some(false), String::new())));
+    assert_eq!(sent(executor.checks_paused(now, &task, paused())), None);
+}

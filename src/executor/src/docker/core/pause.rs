@@ -3,9 +3,8 @@
 use launch::log::Severity;
 
 use super::{DockerExecutor, Effect};
+use crate::checks::Pause;
 use crate::clock::Now;
-
-const RESUMED: &str = "The task's checks run again";
 
 impl DockerExecutor {
     /// `message` says which checks cannot run, and why. `None` if all can.
@@ -15,23 +14,16 @@ impl DockerExecutor {
         message: Option<String>,
     ) -> Vec<Effect> {
         // The checks of a container that has ended are over, and neither paused nor resumed.
-        if message.is_some() == self.pause.is_some() || self.notice_by.is_some() {
-            return Vec::new();
-        }
-
-        self.pause = message;
-        let Some(mut status) = self.status_while_running() else {
-            return Vec::new();
-        };
-        let text = status.message.get_or_insert_with(|| RESUMED.to_owned());
-        self.log(Severity::Warning, text.clone());
-
-        // Marathon counts each status with `healthy=false` as a failure, and a status without the
-        // field would hide that the task is sick. So a sick task keeps its last status.
-        if self.healthy != Some(false) {
+        if self.notice_by.is_none()
+            && let Some(text) = self.pause.change(message)
+            && let Some(mut status) = self.status_while_running()
+        {
+            self.log(Severity::Warning, text.clone());
             status.healthy = self.healthy;
             status.check_status = self.check.or(status.check_status);
-            self.update(now, status);
+            if let Some(status) = Pause::announce(text, status) {
+                self.update(now, status);
+            }
         }
         std::mem::take(&mut self.effects)
     }
