@@ -1,7 +1,8 @@
 """A host's trouble harms no task that Apache Mesos or an earlier release spared.
 
-One mixed workload meets a frozen, slow or full disk, user lookups that fail or hang, DNS that
-hangs, a restart of Docker, or a paused agent. Its facts are compared with those in golden/peers.
+One mixed workload meets a frozen, slow, full or read-only disk, user lookups that fail, hang or are
+slow, DNS that hangs, a restart of Docker, or a paused agent. Its facts are compared with those in
+golden/peers.
 """
 
 import concurrent.futures
@@ -13,6 +14,7 @@ import pytest
 from harness.cluster import BIN_DIR, REPOSITORY
 from harness.long import long
 from suites.agent.support.trouble import cells, peers
+from suites.agent.support.trouble.special_workloads import WORKLOADS
 from suites.agent.support.trouble.troubles import TROUBLES
 
 pytestmark = pytest.mark.ours_only("the facts of Apache Mesos are recorded")
@@ -48,8 +50,8 @@ def test_we_keep_every_good_fact_of_the_peers(runs, cell):
 
 
 @long
-@pytest.mark.parametrize("cell", ["no-trouble"])
-def test_without_trouble_every_fact_is_good(runs, cell):
+@pytest.mark.parametrize("cell", ["no-trouble", *WORKLOADS])
+def test_every_fact_is_good(runs, cell):
     facts, log = runs[cell].result()
     assert [fact for fact, holds in facts.items() if not holds] == [], log
 
@@ -75,7 +77,7 @@ def test_every_peer_is_recorded_in_every_cell():
     # A release is recorded after it is made.
     expected.discard((REPOSITORY / "RELEASE").read_text().strip())
     assert expected <= peers.recorded().keys(), "see 'After a release' in docs/releasing.md"
-    assert all(recorded.keys() == TROUBLES.keys() for recorded in peers.recorded().values())
+    assert all(peers.recorded()[release].keys() == TROUBLES.keys() for release in expected)
 
 
 @pytest.mark.parametrize("excuse", peers.EXCUSES, ids=lambda excuse: excuse.cells[0])

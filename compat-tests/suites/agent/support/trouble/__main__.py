@@ -8,13 +8,14 @@ import pathlib
 import sys
 
 from .host import Host
+from .special_workloads import WORKLOADS
 from .troubles import TROUBLES
 from .workload import Workload
 
 kind, cell, images, directory = sys.argv[1:]
 host = Host(kind, pathlib.Path(directory), pathlib.Path(images))
 try:
-    facts = Workload(host, TROUBLES[cell]).run()
+    facts = WORKLOADS.get(cell, Workload)(host, TROUBLES[cell]).run()
 finally:
     host.print_warnings()
 print(json.dumps(facts))

@@ -7,15 +7,19 @@ import subprocess
 import threading
 from collections.abc import Iterator
 
-#: Only the directory knows this user. Local users, such as root, never wait for it.
+#: Only the directory knows this user. Local users, such as root, wait only for its groups.
 USER = "ann"
 LOOKUPS_FAIL = pathlib.Path("/run/user-lookups-fail")
 LOOKUPS_HANG = pathlib.Path("/run/user-lookups-hang")
+LOOKUPS_ARE_SLOW = pathlib.Path("/run/user-lookups-are-slow")
+#: Gets one byte for each slow lookup of a user's groups.
+SLOW_LOOKUPS = pathlib.Path("/run/slow-lookups")
 DNS_HANGS = pathlib.Path("/run/dns-hangs")
 NAME_SERVER = "127.0.0.53"
 
 NSS_MODULE = """
 #include <errno.h>
+#include <fcntl.h>
 #include <nss.h>
 #include <pwd.h>
 #include <string.h>
@@ -39,6 +43,18 @@ enum nss_status _nss_directory_getpwnam_r(
 enum nss_status _nss_directory_getpwuid_r(
         uid_t uid, struct passwd *user, char *buffer, size_t size, int *error) {
     return answer(uid == 20001, user, error);
+}
+
+/* Any user can be in a group of the directory, so local users wait for this too. */
+enum nss_status _nss_directory_initgroups_dyn(
+        const char *name, gid_t own, long *count, long *size, gid_t **all, long most, int *error) {
+    if (access(LOOKUPS_ARE_SLOW, F_OK) != 0) return NSS_STATUS_NOTFOUND;
+
+    int record = open(SLOW_LOOKUPS, O_WRONLY | O_APPEND);
+    write(record, ".", 1);
+    close(record);
+    sleep(5);
+    return NSS_STATUS_UNAVAIL;
 }
 """
 
@@ -75,8 +91,11 @@ def install() -> None:
 
     module = libraries / "libnss_directory.so.2"
     switches = {"LOOKUPS_FAIL": LOOKUPS_FAIL, "LOOKUPS_HANG": LOOKUPS_HANG}
+    switches |= {"LOOKUPS_ARE_SLOW": LOOKUPS_ARE_SLOW, "SLOW_LOOKUPS": SLOW_LOOKUPS}
     compile_library(NSS_MODULE, module, USER=USER, **switches)
-    replace("nsswitch.conf", "passwd: files directory\ngroup: files\nhosts: files dns\n")
+    replace("nsswitch.conf", "passwd: files directory\ngroup: files directory\nhosts: files dns\n")
+    SLOW_LOOKUPS.touch()
+    SLOW_LOOKUPS.chmod(0o666)
 
     # The machine's own name is also resolved through DNS.
     replace("hosts", "127.0.0.1 localhost\n")

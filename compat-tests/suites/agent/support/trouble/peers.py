@@ -57,7 +57,7 @@ def good_facts(cell: str) -> dict[str, list[str]]:
     """Each with the releases that have it."""
     good: dict[str, list[str]] = {}
     for release, cells in recorded().items():
-        for fact, holds in cells[cell].items():
+        for fact, holds in cells.get(cell, {}).items():
             if holds:
                 good.setdefault(fact, []).append(release)
     return good

@@ -63,6 +63,10 @@ def sick(name: str) -> Json:
     return script(name, IDLE, health_check=health("COMMAND", {"value": f"test ! -e {SICK}"}))
 
 
+def with_check_that_prints(name: str) -> Json:
+    return script(name, IDLE, health_check=health("COMMAND", {"value": "seq 1000"}))
+
+
 def long_job(name: str) -> Json:
     return script(name, f"until test -e {FINISH}; do sleep 1; done")
 

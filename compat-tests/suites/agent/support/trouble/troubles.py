@@ -29,6 +29,13 @@ def docker_stopped(host: Host) -> Iterator[None]:
 
 
 @contextlib.contextmanager
+def disk_failed(host: Host) -> Iterator[None]:
+    """Only a new mount would repair it, and that needs every task to end."""
+    host.disk.fail()
+    yield
+
+
+@contextlib.contextmanager
 def agents_paused(host: Host) -> Iterator[None]:
     for agent in host.agents:
         agent.signal(signal.SIGSTOP)
@@ -45,6 +52,11 @@ TROUBLES = {
         lambda _: names.switched_on(SYNCS_ARE_SLOW), 45, extra_seconds=300, new_volumes=20
     ),
     "full-disk": Trouble(lambda host: host.disk.full(), 45),
+    "read-only-disk": Trouble(disk_failed, 45, extra_seconds=120),
+    "frozen-relapse": Trouble(lambda host: small_disks.frozen(host.disk.path), 0, extra_seconds=90),
+    "lookups-slow": Trouble(
+        lambda _: names.switched_on(names.LOOKUPS_ARE_SLOW), 0, extra_seconds=300
+    ),
     "lookups-fail": Trouble(lambda _: names.switched_on(names.LOOKUPS_FAIL), 30, extra_seconds=60),
     "lookups-hang": Trouble(lambda _: names.switched_on(names.LOOKUPS_HANG), 45),
     "dns-hangs": Trouble(lambda _: names.switched_on(names.DNS_HANGS), 45),

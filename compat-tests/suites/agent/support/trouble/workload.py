@@ -97,10 +97,7 @@ class Workload:
 
     def during(self) -> None:
         end = time.monotonic() + self.trouble.seconds
-        tasks.SICK.touch()
-        tasks.FINISH.touch()
-        for name in VICTIMS:
-            self.framework.kill(name)
+        self.end_tasks()
 
         # The agent drops a launch that has waited for a minute. This pause keeps the launches well
         # below that in a trouble of 45 s.
@@ -118,6 +115,13 @@ class Workload:
         for name in ("victim", "docker-victim"):
             self.facts[f"KILL ended {name} during the trouble"] = self.is_gone(name)
         self.facts["root-job-during ran during the trouble"] = bool(tasks.lines("root-job-during"))
+
+    def end_tasks(self) -> None:
+        """Tasks become sick, finish and are killed."""
+        tasks.SICK.touch()
+        tasks.FINISH.touch()
+        for name in VICTIMS:
+            self.framework.kill(name)
 
     def after(self) -> None:
         recovered = time.monotonic()
