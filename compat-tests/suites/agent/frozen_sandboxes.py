@@ -285,7 +285,7 @@ def always_failing(command="false"):
 
 
 @NEEDS_MOUNTS
-@pytest.mark.parametrize("kind", ["command"])
+@pytest.mark.parametrize("kind", ["command", pytest.param("docker", marks=NEEDS_DOCKER)])
 def test_a_sick_task_on_a_full_disk_is_killed(site, kind):
     check = always_failing(f"test ! -e {site.signs}/sick") | {"timeout_seconds": 3600}
     site.launch(kind, "t", "sleep 600", health_check=check)
