@@ -191,6 +191,20 @@ def test_a_create_on_a_bad_disk_holds_up_no_task_on_another(with_data_disk, faul
         assert not (machine.data.path / "volumes/roles/dev/bad").exists()
 
 
+def test_a_create_on_a_full_disk_stays_pending_over_a_restart(with_data_disk):
+    machine = with_data_disk
+    target = machine.agent.work_dir / "meta/resources/resources_and_operations.target"
+    with machine.data.full():
+        machine.batch.accept(lambda _: [{"type": "CREATE", "create": {"volumes": [machine.bad]}}])
+        eventually(lambda: target.exists() and b"bad" in target.read_bytes(), 60, "it has begun")
+        machine.restart_agent()
+        machine.launch_on("waiting", machine.bad)
+        eventually(lambda: "Got assigned task 'waiting'" in machine.agent.log(), 60, "it arrives")
+
+    machine.batch.finish(["waiting"])
+    assert (machine.data.path / "volumes/roles/dev/bad/rows").read_text() == "waiting\n"
+
+
 @long
 def test_a_launch_on_a_volume_that_cannot_be_created_is_dropped_with_the_cause(with_data_disk):
     machine = with_data_disk

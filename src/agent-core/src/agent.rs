@@ -153,6 +153,7 @@ pub struct Agent {
     registration_timer: Option<TimerId>,
     report: registration::report::Report,
     report_numbers: registration::report::Numbers,
+    late_launches: launches::late_launches::LateLaunches,
     /// A re-registration was sent since the last answer.
     report_unanswered: bool,
     /// The ID of the master that last answered a registration. A master has a new ID in each term.
@@ -237,6 +238,7 @@ impl Agent {
             registration_timer: None,
             report: registration::report::Report::Due,
             report_numbers: registration::report::Numbers::new(resource_version),
+            late_launches: Default::default(),
             report_unanswered: false,
             answered_by: None,
             disputing_master: None,
@@ -392,8 +394,8 @@ impl Agent {
         match message {
             IncomingMessage::SlaveRegistered(m) => self.registered(from, &m),
             IncomingMessage::SlaveReregistered(m) => self.reregistered(from, &m.message, m.report),
-            IncomingMessage::RunTask(m) => self.run_task(from, *m),
-            IncomingMessage::RunTaskGroup(m) => self.run_task_group(from, *m),
+            IncomingMessage::RunTask(m) => self.run_task(from, m.message, m.report),
+            IncomingMessage::RunTaskGroup(m) => self.run_task_group(from, m.message, m.report),
             IncomingMessage::KillTask(m) => self.kill_task(from, &m),
             IncomingMessage::ShutdownExecutor(m) => self.shutdown_executor(from, &m),
             IncomingMessage::ShutdownFramework(m) => {

@@ -10,8 +10,8 @@ proto::message_set! {
     IncomingMessage {
         SlaveRegistered(m::SlaveRegisteredMessage),
         SlaveReregistered(Numbered<m::SlaveReregisteredMessage>),
-        RunTask(m::RunTaskMessage),
-        RunTaskGroup(m::RunTaskGroupMessage),
+        RunTask(Numbered<m::RunTaskMessage>),
+        RunTaskGroup(Numbered<m::RunTaskGroupMessage>),
         KillTask(m::KillTaskMessage),
         ShutdownExecutor(m::ShutdownExecutorMessage),
         ShutdownFramework(m::ShutdownFrameworkMessage),
@@ -59,8 +59,12 @@ proto::message_set! {
 impl IncomingMessage {
     /// Adds the tag that came beside the message.
     pub fn with_tag(mut self, tag: Option<[u64; 2]>) -> Self {
-        if let Self::SlaveReregistered(answer) = &mut self {
-            answer.report = tag.map(Into::into);
+        let report = tag.map(Into::into);
+        match &mut self {
+            Self::SlaveReregistered(answer) => answer.report = report,
+            Self::RunTask(launch) => launch.report = report,
+            Self::RunTaskGroup(launch) => launch.report = report,
+            _ => {}
         }
         self
     }
@@ -68,6 +72,18 @@ impl IncomingMessage {
 
 impl From<m::SlaveReregisteredMessage> for IncomingMessage {
     fn from(message: m::SlaveReregisteredMessage) -> Self {
+        Numbered::from(message).into()
+    }
+}
+
+impl From<m::RunTaskMessage> for IncomingMessage {
+    fn from(message: m::RunTaskMessage) -> Self {
+        Numbered::from(message).into()
+    }
+}
+
+impl From<m::RunTaskGroupMessage> for IncomingMessage {
+    fn from(message: m::RunTaskGroupMessage) -> Self {
         Numbered::from(message).into()
     }
 }

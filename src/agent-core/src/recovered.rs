@@ -19,6 +19,8 @@ pub struct RecoveredState {
     pub resources: Vec<mesos::Resource>,
     /// Operations on the agent's resources whose status was not acknowledged.
     pub operations: Vec<mesos::Operation>,
+    /// The state before a change to these resources that could not be finished, as on a failing disk.
+    pub last_stored: Option<mesos::internal::slave::ResourceState>,
     /// What `slaves/latest` points at; `None` if there is no such link or no `slave.info` in it.
     pub slave: Option<RecoveredSlave>,
     /// Other directories in `<work_dir>/slaves` and `<work_dir>/meta/slaves`, with their modification times.

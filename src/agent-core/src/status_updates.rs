@@ -475,6 +475,11 @@ impl TaskStatusUpdateManager {
         }
     }
 
+    /// The update of a task that is in flight, or will be when sending resumes.
+    pub(crate) fn next_to_send(&self, framework: &FrameworkId, task: &TaskId) -> Option<&StatusUpdate> {
+        self.streams.get(&(framework.clone(), task.clone()))?.next_to_send()
+    }
+
     /// Whether there is a stream.
     pub fn has_stream(&self, framework: &FrameworkId, task: &TaskId) -> bool {
         self.streams.contains_key(&(framework.clone(), task.clone()))

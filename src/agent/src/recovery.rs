@@ -105,8 +105,9 @@ fn read(mut reader: Reader, by_flags: Option<&mesos::SlaveInfo>) -> Result<Recov
             None => {}
         }
         state.old_slaves = old_slaves(&root, &meta, id.as_deref().unwrap_or_default());
-        let resources = reservations::read(&mut reader, &meta, tasks_run(&state))?;
+        let (resources, last_stored) = reservations::read(&mut reader, &meta, tasks_run(&state))?;
         (state.resources, state.operations) = (resources.resources, resources.operations);
+        state.last_stored = last_stored;
     }
     state.errors = reader.errors;
     Ok(state)

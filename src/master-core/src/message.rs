@@ -92,8 +92,8 @@ proto::message_set! {
         PingSlave(m::PingSlaveMessage),
         SlaveRegistered(m::SlaveRegisteredMessage),
         SlaveReregistered(Numbered<m::SlaveReregisteredMessage>),
-        RunTask(m::RunTaskMessage),
-        RunTaskGroup(m::RunTaskGroupMessage),
+        RunTask(Numbered<m::RunTaskMessage>),
+        RunTaskGroup(Numbered<m::RunTaskGroupMessage>),
         KillTask(m::KillTaskMessage),
         ShutdownExecutor(m::ShutdownExecutorMessage),
         ShutdownFramework(m::ShutdownFrameworkMessage),
@@ -115,6 +115,8 @@ impl OutgoingMessage {
     pub fn tag(&self) -> Option<[u64; 2]> {
         match self {
             Self::SlaveReregistered(answer) => answer.report.map(Into::into),
+            Self::RunTask(launch) => launch.report.map(Into::into),
+            Self::RunTaskGroup(launch) => launch.report.map(Into::into),
             _ => None,
         }
     }

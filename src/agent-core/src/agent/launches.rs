@@ -6,7 +6,7 @@
 //!
 //! A launch can wait for another container's resources (`held_launches`), for the disk
 //! (`stalled_launches`), or for an executor with the same ID (`earlier_run`). `cancel_launch` ends
-//! a run in any state.
+//! a run in any state. `late_launches` recognizes a launch that the master has given up.
 
 mod admit_volumes;
 mod adoption;
@@ -18,6 +18,7 @@ mod environment;
 mod executor_info;
 mod executor_launched;
 mod held_launches;
+pub(super) mod late_launches;
 pub(super) mod launch_container;
 mod launch_executor;
 mod launch_turn;

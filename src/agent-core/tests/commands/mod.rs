@@ -160,7 +160,7 @@ impl Script {
         Ok(task)
     }
 
-    /// `run F task [executor=e [executor-name=n] | command=c] [launch-executor=true|false] [version=stale]`
+    /// `run F task [executor=e [executor-name=n] | command=c] [launch-executor=true|false] [version=stale] [report=N]`
     fn run_task(&mut self, line: &Line<'_>) -> Result<(), String> {
         let (framework, pid) = self.info(line.word(1)?)?;
         let mut task = self.task_info(line.word(2)?, line)?;
@@ -189,7 +189,8 @@ impl Script {
             launch_executor: line.option("launch-executor").map(|v| v == "true"),
             ..m::RunTaskMessage::default()
         };
-        self.world.master_says(message);
+        let tag = self.named_report(line);
+        self.world.master_says(IncomingMessage::from(message).with_tag(tag));
         Ok(())
     }
 

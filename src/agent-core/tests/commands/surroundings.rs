@@ -84,7 +84,7 @@ impl Script {
     }
 
     /// `report=N` names the agent's report with this number, and with `earlier` that of another process.
-    fn named_report(&self, line: &Line<'_>) -> Option<[u64; 2]> {
+    pub(super) fn named_report(&self, line: &Line<'_>) -> Option<[u64; 2]> {
         let number = line.option("report")?.parse().ok()?;
         let [process, _] = self.world.sent.iter().rev().find_map(|(_, message)| message.tag())?;
         Some([process ^ u64::from(line.has("earlier")), number])

@@ -78,12 +78,13 @@ fn is_superseded(
     Ok(old.resources != first.resources && !is_damaged)
 }
 
-/// Also finishes a change that a crash interrupted. An agent with tasks that run starts whatever is lost.
+/// Also finishes a change that a crash interrupted. If that fails, it returns the state before the change too.
+/// An agent with tasks that run starts whatever is lost.
 pub(super) fn read(
     reader: &mut Reader,
     meta: &Path,
     tasks_run: bool,
-) -> Result<ResourceState, String> {
+) -> Result<(ResourceState, Option<ResourceState>), String> {
     let files = ResourceFiles::new(meta);
     let (mut first, copy, old) = (
         state(reader, &files.state)?,
@@ -131,11 +132,14 @@ pub(super) fn read(
     }
     let current = current.unwrap_or_default();
     let state = target.unwrap_or_else(|| current.clone());
+    let mut has_failed = false;
     if outdated {
         reader.repair(&files.state, || {
             let (work_dir, observer) = (&reader.work_dir, &reader.observer);
             change_resources(work_dir, &files, &current.resources, &state, observer)
+                .inspect_err(|_| has_failed = true)
         });
     }
-    Ok(state)
+    let last_stored = (has_failed && current != state).then_some(current);
+    Ok((state, last_stored))
 }

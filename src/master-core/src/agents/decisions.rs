@@ -152,7 +152,7 @@ impl Master {
 
     /// An `UpdateSlaveMessage` confirms that the agent has read an answer or a question.
     pub(super) fn agent_confirmed(&mut self, agent: &AgentId) {
-        for launch in self.launches.take_confirmation(agent) {
+        for launch in self.launches.take_confirmation(&self.state, agent) {
             let timer = Timer::Question(Box::new((agent.clone(), launch)));
             self.timers.set(self.now.instant + QUESTION_INTERVAL, timer);
         }

@@ -40,6 +40,15 @@ impl Master {
         self.emit(Effect::Send { from: Sender::Observer(agent.observer), to: agent.pid.clone(), message: message.into() });
     }
 
+    /// An agent has reregistered. Its next regular ping may come too late, and the reregistration
+    /// itself does not show that the master's messages reach it.
+    pub(super) fn ping_if_overdue(&mut self, agent: &AgentId) {
+        let observer = self.agent(agent).and_then(|agent| self.observers.get(&agent.observer));
+        if observer.is_some_and(|observer| observer.timeouts > 0) {
+            self.start_pings(agent);
+        }
+    }
+
     /// Must follow a change of the agent's address or connection state.
     pub(super) fn update_pings(&mut self, agent: &AgentId) {
         let Some(agent) = self.agent(agent) else { return };

@@ -16,17 +16,17 @@ use crate::Resources;
 use crate::effect::Effect;
 use crate::frameworks::update_message;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid};
-use crate::launches::{Report, is_acknowledged};
+use crate::launches::{Report, is_completed};
 use crate::master::Master;
 use crate::records::ALLOCATOR;
-use crate::state::{Agent, AgentCapability, Origin, Task, add_to};
+use crate::state::{Agent, AgentCapability, Origin, Task, add_to, is_terminal};
 use crate::tasks::{MasterUpdate, is_over};
 use crate::timers::Timer;
 
 impl Master {
     /// The registry has the agent: it enters the books with its tasks and executors.
     pub(super) fn readmitted(&mut self, back: Returning) {
-        let Returning { agent, digest, report, mut tasks, completed_tasks, executors, frameworks, .. } = back;
+        let Returning { agent, digest, report, mut tasks, mut completed_tasks, executors, frameworks, .. } = back;
         let id = agent.id.clone();
         self.pending.reregistering.remove(&id);
         if self.refuse_gone(&agent.pid, &id, agent.info.hostname()) || self.agent(&id).is_some() {
@@ -57,11 +57,8 @@ impl Master {
         self.deactivate_unused_ids(&agent.pid);
         self.record_holders(&agent);
         tasks.iter().for_each(|task| self.task_added(task.clone()));
-        for task in completed_tasks {
-            if let Some(framework) = self.framework_mut(&task.framework_id) {
-                framework.completed_tasks.push(task);
-            }
-        }
+        completed_tasks.iter_mut().for_each(|task| Arc::make_mut(task).origin = Origin::Archived);
+        self.add_completed_tasks(&id, &completed_tasks);
         self.send_drain(&agent);
         self.note_registration(&id, &agent.pid.address);
         self.send_reregistered(&agent, Vec::new());
@@ -71,6 +68,18 @@ impl Master {
         self.apply_decisions(&id, decisions);
         self.remove_if_down(&id);
         self.check_drained_on_return(&agent);
+    }
+
+    /// Adds the ended tasks of an agent's report, except for those that this master has completed.
+    fn add_completed_tasks(&mut self, agent: &AgentId, tasks: &[Arc<Task>]) {
+        for (id, tasks) in by_framework(tasks) {
+            let Some(framework) = self.framework_mut(id) else { continue };
+            let known = framework.completed_tasks.iter().filter(|task| task.agent_id == *agent);
+            let known: BTreeSet<_> = known.map(|task| task.id.clone()).collect();
+            for task in tasks.iter().filter(|task| !known.contains(&task.id)) {
+                framework.completed_tasks.push(task.clone());
+            }
+        }
     }
 
     fn recover_frameworks(&mut self, infos: &[FrameworkInfo]) {
@@ -96,7 +105,10 @@ impl Master {
     /// If a task on another agent has its ID, it is also added to one of the two lists.
     fn adopt_task(&mut self, task: &Arc<Task>, superseding: &mut Vec<Arc<Task>>, refused: &mut Vec<Arc<Task>>) -> bool {
         let Some(framework) = self.framework_mut(&task.framework_id) else { return false };
-        if is_acknowledged(framework, task) {
+        // The search would slow down the return of many agents, after a failover or a partition.
+        let is_expected = task.origin == Origin::Recovered || framework.unreachable_tasks.contains(&task.id);
+        if (is_terminal(task.state) || !is_expected) && is_completed(framework, task) {
+            refused.push(task.clone());
             return false;
         }
         if task.state != TaskState::TaskUnreachable {
@@ -186,7 +198,9 @@ impl Master {
             if !framework.connected() {
                 continue;
             }
-            for task in tasks {
+            // An end must not overtake the earlier updates that the agent is about to send.
+            let is_in_order = |task: &&Arc<Task>| !is_terminal(task.state) || task.status_update_state().is_some_and(is_terminal);
+            for task in tasks.iter().filter(is_in_order) {
                 let update = MasterUpdate::new(task.state, task_status::Reason::SlaveReregistered, message);
                 let update = self.latest_update(task, &update);
                 self.forward_own(id, update);
@@ -315,6 +329,7 @@ impl Master {
         };
         self.reconcile_known_agent(&report);
         self.reconnect_agent(&id);
+        self.ping_if_overdue(&id);
         self.note_registration(&id, &from.address);
         let Some(agent) = self.agent(&id).cloned() else { return };
         if !was_connected {

@@ -4,7 +4,7 @@ use proto::mesos::internal as m;
 use record::{info, warning, words};
 
 use crate::ids::{AgentId, FrameworkId, TaskId, names_a_process};
-use crate::launches::Subject;
+use crate::launches::{Subject, keep_first_end};
 use crate::master::Master;
 
 impl Master {
@@ -12,7 +12,7 @@ impl Master {
     /// (no uuid, no pid) is dropped and counted.
     pub(crate) fn status_update(&mut self, message: m::StatusUpdateMessage) {
         self.state.counters.messages_status_update += 1;
-        let update = message.update;
+        let mut update = message.update;
         let agent = update.slave_id.as_ref().map(AgentId::from);
         let valid = match &agent {
             Some(agent) if self.agent(agent).is_some() => check(message.pid.as_deref(), &update),
@@ -31,13 +31,19 @@ impl Master {
         let key = (FrameworkId::from(&update.framework_id), TaskId::from(&update.status.task_id));
         info!(self, [update], "Status update {} from agent {}", words::update(&update), self.agent_name(&agent));
         let (subject, decisions) = self.launches.take_update(&self.state, &agent, &key, &update);
-        if matches!(subject, Subject::Earlier | Subject::Stray) {
-            let which = if subject == Subject::Earlier { "an earlier task with that ID" } else { "a stray task" };
+        let withheld = match subject {
+            Subject::Listed | Subject::Unknown => None,
+            Subject::Earlier => Some("an earlier task with that ID"),
+            Subject::Stray => Some("a stray task"),
+            Subject::Ended => Some("an ended task"),
+        };
+        if let Some(which) = withheld {
             info!(self, [update], "Not forwarding status update {} of {which} on agent {agent}", words::update(&update));
             self.apply_decisions(&agent, decisions);
             self.state.counters.invalid_status_updates += 1;
             return;
         }
+        keep_first_end(&self.state, &agent, &key, &mut update);
         let (framework, task) = key;
         let connected = self.framework(&framework).is_some_and(|framework| framework.connected());
         if connected {

@@ -4,6 +4,7 @@ use proto::mesos::internal as m;
 use proto::mesos::offer::operation;
 use proto::mesos::{TaskInfo, TaskState, task_status};
 use record::{info, words};
+use ::validation::numbered::{Numbered, ReportId};
 
 use super::accept::Budget;
 use crate::{Resources, authorization};
@@ -28,6 +29,7 @@ impl Master {
         // Neither entry is held while the task is added: it would have to be copied to be changed.
         let launch_executor = task.executor.as_ref().is_none_or(|executor| !entry.has_executor(id, &ExecutorId::from(&executor.executor_id)));
         let (pid, refines) = (entry.pid.clone(), entry.capabilities.has(AgentCapability::ReservationRefinement));
+        let report = applied_report(entry);
         let mut message = m::RunTaskMessage {
             framework: (*framework.info).clone(),
             task,
@@ -66,7 +68,7 @@ impl Master {
                 let _ = resources::downgrade_resources(list);
             }
         }
-        self.send(&pid, message);
+        self.send(&pid, Numbered { message, report });
     }
 
     fn may_launch(
@@ -82,6 +84,12 @@ impl Master {
         })?;
         validation::task::validate(task, framework, agent, &self.launches, available).map_err(|text| (task_status::Reason::TaskInvalid, text))
     }
+}
+
+/// A launch names this report, so that the agent can tell if a broken link has delayed it.
+pub(super) fn applied_report(agent: &Agent) -> Option<ReportId> {
+    const NONE_YET: ReportId = ReportId { process: 0, number: 0 };
+    Some(agent.report.unwrap_or(NONE_YET))
 }
 
 /// What the launch relies on: the agent refuses it if its resources changed since.

@@ -9,7 +9,7 @@ use proto::mesos::{TaskState, task_status};
 use record::{Field, info, words};
 
 use super::accept::Budget;
-use super::launch::resource_versions;
+use super::launch::{applied_report, resource_versions};
 use crate::{Resources, authorization};
 use crate::ids::{AgentId, ExecutorId, FrameworkId};
 use crate::master::Master;
@@ -66,6 +66,7 @@ impl Master {
         // Neither entry is held while the tasks are added: it would have to be copied to be changed.
         let (info, pid, resource_version_uuids) = ((*framework.info).clone(), entry.pid.clone(), resource_versions(entry));
         let refines = entry.capabilities.has(AgentCapability::ReservationRefinement);
+        let report = applied_report(entry);
         if launch_executor {
             self.add_executor(agent, id, &executor);
             self.launches.start_run(agent, (id.clone(), (&executor.executor_id).into()), &task_group.tasks);
@@ -100,7 +101,7 @@ impl Master {
         if !refines {
             downgrade(&mut message);
         }
-        self.send(&pid, message);
+        self.send(&pid, ::validation::numbered::Numbered { message, report });
     }
 }
 

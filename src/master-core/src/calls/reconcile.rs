@@ -44,7 +44,7 @@ impl Master {
             Some(agent) => self.state.recovered_agents.contains_key(agent),
             None => !self.state.recovered_agents.is_empty(),
         };
-        if recovering {
+        if recovering || self.launches.awaits_report(&self.state, agent) {
             return None;
         }
         let unreachable = agent.and_then(|agent| self.state.unreachable_agents.get(agent));

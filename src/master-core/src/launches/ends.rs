@@ -1,13 +1,14 @@
 //! The ends of earlier tasks. An agent retries their updates, or replays them after a reboot, when their IDs may
-//! belong to new launches.
+//! belong to new launches. If it could not write an end, it reports a second one after its restart.
 
 use proto::mesos::internal::StatusUpdate;
+use proto::mesos::{TaskState, TaskStatus};
 use proto::mesos::task_status::Source;
 use proto::numbers::mesos::task_status;
 
-use super::{Launches, TaskKey, is_launching, key_of};
+use super::{Launches, TaskKey, is_launching, key_of, listed};
 use crate::ids::AgentId;
-use crate::state::{Framework, Task, is_terminal};
+use crate::state::{Framework, Origin, State, Task, is_terminal};
 
 /// How many ends of unlisted tasks are remembered.
 const CAPACITY: usize = 1024;
@@ -66,11 +67,71 @@ pub(super) fn acknowledged_uuid<'a>(framework: &Framework, task: &'a Task) -> Op
         .then_some(uuid)
 }
 
-/// Whether a report lists a task that is over here. The acknowledgement may be on its way, and then no update follows.
-pub(crate) fn is_acknowledged(framework: &Framework, task: &Task) -> bool {
-    is_terminal(task.state)
-        && task.status_update_state().is_some_and(is_terminal)
-        && acknowledged_uuid(framework, task).is_some()
+/// Whether a task's last status is an end from its agent or executor. The master's own have no UUID.
+fn was_ended_by_agent(task: &Task) -> bool {
+    let last = task.statuses().last();
+    let state = last.and_then(|mut status| status.integer(task_status::STATE));
+    let state = state.and_then(|state| TaskState::try_from(state).ok());
+    state.is_some_and(is_terminal) && last_uuid(task).is_some()
+}
+
+fn uuids(task: &Task) -> impl Iterator<Item = &[u8]> {
+    let statuses = task.statuses();
+    statuses.filter_map(|mut status| status.bytes(task_status::UUID))
+}
+
+/// Whether a report lists a task whose end was acknowledged, in whatever state. A shared status tells
+/// it from another task with its ID.
+pub(crate) fn is_completed(framework: &Framework, task: &Task) -> bool {
+    framework.completed_tasks.iter().any(|known| {
+        known.id == task.id
+            && was_ended_by_agent(known)
+            && uuids(known).any(|uuid| uuids(task).any(|other| other == uuid))
+    })
+}
+
+/// Whether an update without a listed task adds to one whose end was acknowledged. A later launch of
+/// that ID on this agent would be listed, or would have been completed later.
+pub(super) fn follows_end(framework: &Framework, agent: &AgentId, update: &StatusUpdate) -> bool {
+    // As with Apache Mesos, frameworks get retries, and updates of tasks that the agent does not have.
+    if update.latest_state.is_none() {
+        return false;
+    }
+    let id = update.status.task_id.value.as_str();
+    let completed = framework.completed_tasks.iter();
+    let namesakes = completed.filter(|task| task.id.as_str() == id && task.agent_id == *agent);
+    namesakes.last().is_some_and(|last| {
+        last.origin != Origin::Archived
+            && was_ended_by_agent(last)
+            && last_uuid(last) != Some(update.uuid())
+    })
+}
+
+/// Turns an agent's second end of a listed task into a copy of the first. It keeps its own UUID,
+/// because the framework may have missed the first, and must acknowledge one of them.
+pub(crate) fn keep_first_end(
+    state: &State,
+    agent: &AgentId,
+    key: &TaskKey,
+    update: &mut StatusUpdate,
+) {
+    let is_agents_end = is_terminal(update.status.state())
+        && update.status.source() == Source::Slave
+        && update.latest_state.is_some();
+    let ended = listed(state, agent, key).filter(|task| {
+        is_agents_end
+            && task.status_update_state().is_some_and(is_terminal)
+            && task.status_update_uuid() != Some(update.uuid())
+            && was_ended_by_agent(task)
+    });
+    if let Some(first) = ended.and_then(|task| task.statuses().last()) {
+        let uuid = update.status.uuid.take();
+        update.status = TaskStatus {
+            uuid,
+            ..first.decode()
+        };
+        update.latest_state = Some(update.status.state);
+    }
 }
 
 impl Launches {

@@ -7,7 +7,7 @@
 //! ```text
 //! task launch    listed ──KILL, SHUTDOWN──▶ Ordered ──given up──▶ Away ──listed again──▶ Ordered
 //!                   │                                              │
-//!                   └──given up, and reported as live──▶ Stray ◀───┘ reported, but not listed again
+//!                   └──given up──▶ Away ──reported──▶ Stray ◀──────┘ reported, but not listed again
 //!
 //! executor run   Starting ──first update──▶ Running ──given up──▶ Away ──reported──▶ Running
 //! ```
@@ -37,7 +37,7 @@ use crate::agent_index::AgentIndex;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use crate::state::{BoundedMap, State, Task};
 
-pub(crate) use ends::is_acknowledged;
+pub(crate) use ends::{is_completed, keep_first_end};
 pub(crate) use reports::Report;
 pub(crate) use updates::Subject;
 
@@ -83,7 +83,9 @@ impl LaunchId {
 enum LaunchState {
     /// It is listed, and must end.
     Ordered(orders::Orders),
-    /// The master has reported it as lost or unreachable. It must end if its agent returns with it.
+    /// The master has reported it as lost or unreachable, and repeats its orders if the agent returns
+    /// with it. A report can be older than the launch's arrival, so only the agent's confirmation
+    /// shows that it has no such task.
     Away(orders::Orders),
     /// It runs, but it was reported as lost or its ID is in use elsewhere. The master kills it, acknowledges its
     /// updates, and keeps its resources allocated until it ends.
@@ -132,8 +134,6 @@ struct AgentRecord {
     executors: BTreeMap<ExecutorKey, runs::Run>,
     /// When the master answered the agent's return, until the agent confirms that with an `UpdateSlaveMessage`.
     unconfirmed_since: Option<Generation>,
-    /// That return was its first after a failover. This leader has given up none of its tasks.
-    is_recovered: bool,
     /// The launches that the agent was asked about since its last confirmation.
     questioned: BTreeSet<LaunchId>,
 }
@@ -152,6 +152,9 @@ pub(crate) struct Launches {
     agents: BTreeMap<AgentId, AgentRecord>,
     /// The records of agents that are not registered. A teardown must not visit all of them.
     absent: AgentIndex,
+    /// The agents that have returned after a failover, but have confirmed no answer yet. Their reports
+    /// may lack the tasks of earlier leaders.
+    recovering: BTreeSet<AgentId>,
     /// The latest ends of tasks that were not listed. The others are in their framework's completed tasks.
     unlisted_ends: VecDeque<ends::End>,
     removed_frameworks: BoundedMap<FrameworkId, ()>,
@@ -163,6 +166,7 @@ impl Default for Launches {
             latest: Generation::REPORTED,
             agents: BTreeMap::new(),
             absent: AgentIndex::default(),
+            recovering: BTreeSet::new(),
             unlisted_ends: VecDeque::new(),
             removed_frameworks: BoundedMap::new(MAX_REMOVED_FRAMEWORKS),
         }
@@ -251,11 +255,33 @@ impl Launches {
             })
     }
 
-    pub(crate) fn is_stray(&self, agent: &AgentId, key: TaskKey) -> bool {
+    fn is_stray(&self, agent: &AgentId, key: TaskKey) -> bool {
         matches!(
             self.state_of(agent, &LaunchId::reported(key)),
             Some(LaunchState::Stray(..))
         )
+    }
+
+    /// Whether the agent may have a task with this ID that the master has given up. It would ignore
+    /// another launch, and that task's updates would count as the new one's.
+    pub(crate) fn may_hold_id(&self, agent: &AgentId, key: TaskKey) -> bool {
+        matches!(
+            self.state_of(agent, &LaunchId::reported(key)),
+            Some(LaunchState::Away(_) | LaunchState::Stray(..))
+        )
+    }
+
+    /// Whether a further report of this agent, or of any, may list tasks of an earlier leader.
+    pub(crate) fn awaits_report(&self, state: &State, agent: Option<&AgentId>) -> bool {
+        // An agent that does not number its reports confirms any answer, so that proves nothing.
+        let is_numbered = |id: &AgentId| {
+            let known = state.agents.get(id);
+            known.is_some_and(|known| known.report.is_some())
+        };
+        match agent {
+            Some(agent) => self.recovering.contains(agent) && is_numbered(agent),
+            None => self.recovering.iter().any(is_numbered),
+        }
     }
 
     /// Whether a report of this agent can make the master repeat a kill, a shutdown or an acknowledgement.
@@ -282,7 +308,10 @@ impl Launches {
                 let generation = listed(state, id, &launch.key).map(|task| task.generation);
                 let agrees = match launch_state {
                     LaunchState::Ordered(_) => generation == Some(launch.generation),
-                    LaunchState::Away(_) => agent.is_none_or(|agent| !agent.connected),
+                    LaunchState::Away(_) => {
+                        agent.is_none_or(|agent| !agent.connected)
+                            || record.unconfirmed_since.is_some()
+                    }
                     LaunchState::Stray(..) => agent.is_some() && generation.is_none(),
                     LaunchState::Acknowledged(_) => agent.is_some(),
                 };

@@ -141,11 +141,10 @@ impl Launches {
 
     /// The master is about to unlist a task that may still run.
     pub(crate) fn give_up_task(&mut self, task: &Task) {
-        if let Some(orders) = self.orders_for(task) {
-            let tasks = &mut self.agent_mut(&task.agent_id).tasks;
-            tasks.remove(&LaunchId::of(task));
-            tasks.insert(LaunchId::reported(key_of(task)), LaunchState::Away(orders));
-        }
+        let orders = self.orders_for(task).unwrap_or_default();
+        let tasks = &mut self.agent_mut(&task.agent_id).tasks;
+        tasks.remove(&LaunchId::of(task));
+        tasks.insert(LaunchId::reported(key_of(task)), LaunchState::Away(orders));
     }
 
     pub(crate) fn task_unlisted(&mut self, task: &Task) {
@@ -158,6 +157,7 @@ impl Launches {
     /// An agent leaves the registered ones, after its tasks and executors were given up.
     pub(crate) fn give_up_agent(&mut self, agent: &AgentId) -> Vec<Decision> {
         let mut decisions = Vec::new();
+        self.recovering.remove(agent);
         let Some(record) = self.agents.get_mut(agent) else {
             return decisions;
         };
@@ -167,7 +167,8 @@ impl Launches {
             if let LaunchState::Stray(_, resources) = &state {
                 decisions.push(Decision::Free(launch.key.0.clone(), resources.clone()));
             }
-            if let Some(orders) = state.orders() {
+            if !matches!(state, LaunchState::Acknowledged(_)) {
+                let orders = state.orders().unwrap_or_default();
                 record.tasks.insert(launch, LaunchState::Away(orders));
             }
         }
@@ -180,6 +181,7 @@ impl Launches {
     pub(crate) fn keep_only_orders(&mut self, agent: &AgentId) {
         self.remove_absent(agent);
         if let Some(record) = self.agents.get_mut(agent) {
+            record.tasks.retain(|_, state| state.orders().is_some());
             record.executors.retain(|_, run| run.must_end);
         }
         self.add_absent(agent);

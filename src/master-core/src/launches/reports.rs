@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use proto::mesos::{ExecutorInfo, TaskState, TaskStatus};
 
-use super::ends::{End, acknowledged_uuid};
+use super::ends::{End, acknowledged_uuid, is_completed};
 use super::{
-    Decision, ExecutorKey, Generation, KillReason, LaunchId, LaunchState, Launches, key_of,
+    Decision, ExecutorKey, Generation, KillReason, LaunchId, LaunchState, Launches, key_of, listed,
 };
+use crate::Resources;
+use crate::ids::AgentId;
 use crate::state::{Agent, State, Task, is_terminal};
 use crate::tasks::is_over;
 
@@ -49,6 +51,14 @@ fn start_time(task: &Task) -> f64 {
     first
         .and_then(|status| status.timestamp)
         .unwrap_or(f64::INFINITY)
+}
+
+/// Whether a reported task has ended, and the listed task with its ID is a later launch.
+fn precedes_listed_launch(state: &State, task: &Task) -> bool {
+    let framework = state.frameworks.get(&task.framework_id);
+    is_terminal(task.state)
+        && listed(state, &task.agent_id, &key_of(task)).is_some_and(super::is_launching)
+        && framework.is_some_and(|framework| is_completed(framework, task))
 }
 
 impl Launches {
@@ -103,13 +113,17 @@ impl Launches {
         let mut decisions = Vec::new();
         let mut unreported: BTreeSet<LaunchId> = self
             .launches_on(&agent.id)
-            .filter(|(_, state)| !matches!(state, LaunchState::Ordered(_)))
+            .filter(|(_, state)| !matches!(state, LaunchState::Ordered(_) | LaunchState::Away(_)))
             .map(|(launch, _)| launch.clone())
             .collect();
         for task in report.tasks {
             unreported.remove(&LaunchId::of(task));
             if !agent.has_task(&task.framework_id, &task.id) {
                 self.take_unlisted_task(state, report, task, &mut decisions);
+            } else if precedes_listed_launch(state, task)
+                && let Some(end) = End::of_task(task)
+            {
+                self.remember_end(end);
             }
         }
         decisions.extend(
@@ -118,7 +132,7 @@ impl Launches {
                 .filter_map(|launch| self.forget(&agent.id, launch)),
         );
         decisions.extend(self.find_unlisted_runs(state, report));
-        self.forget_away_tasks(agent);
+        self.forget_away_tasks(&agent.id);
         decisions
     }
 
@@ -150,25 +164,29 @@ impl Launches {
             }
         } else if self.completes_recovery(report)
             && !framework.tasks.contains_key(&task.id)
-            && !self.is_stray(agent, key_of(task))
+            && !self.may_hold_id(agent, key_of(task))
+            && !is_completed(framework, task)
         {
             // A report without a number may be the older one, and then the task may have ended.
             decisions.push(Decision::ListTask(task.clone()));
             decisions.push(Decision::Ask(key_of(task)));
         } else if report.was_connected {
-            // The report may be an old one, and no update may follow to end a new entry.
+            // After an old report, no update may follow to end a new entry. The resources may have
+            // been offered again.
+            let launch = self.state_of(agent, &LaunchId::of(task));
+            if report.may_be_newer && matches!(launch, Some(LaunchState::Away(_))) {
+                self.record_stray(task, Resources::new());
+            }
             decisions.extend(self.kill_stray(task));
         } else {
             self.add_stray(task, decisions);
         }
     }
 
-    /// A new leader can readmit an agent with a delayed report. This leader has not given up the
-    /// further tasks of a report that arrives before the agent's confirmation.
-    fn completes_recovery(&self, report: &Report<'_>) -> bool {
-        let record = self.agents.get(&report.agent.id);
-        report.may_be_newer
-            && record.is_some_and(|own| own.is_recovered && own.unconfirmed_since.is_some())
+    /// A new leader can readmit an agent with a delayed report. Until the agent's confirmation, a
+    /// further task or executor is an earlier leader's, unless this one has given it up.
+    pub(super) fn completes_recovery(&self, report: &Report<'_>) -> bool {
+        report.may_be_newer && self.recovering.contains(&report.agent.id)
     }
 
     fn kill_stray(&self, task: &Task) -> Vec<Decision> {
@@ -183,32 +201,33 @@ impl Launches {
                 task.framework_id.clone(),
                 task.resources.clone(),
             ));
-            self.record_stray(task);
+            self.record_stray(task, task.resources.clone());
         }
         decisions.extend(self.kill_stray(task));
     }
 
-    fn record_stray(&mut self, task: &Task) {
-        let state = LaunchState::Stray(
-            self.orders_for(task).unwrap_or_default(),
-            task.resources.clone(),
-        );
+    fn record_stray(&mut self, task: &Task, allocated: Resources) {
+        let state = LaunchState::Stray(self.orders_for(task).unwrap_or_default(), allocated);
         self.agent_mut(&task.agent_id)
             .tasks
             .insert(LaunchId::reported(key_of(task)), state);
     }
 
-    /// If the launch of such a task still arrives, its first update shows it as a stray.
-    fn forget_away_tasks(&mut self, agent: &Agent) {
-        if let Some(record) = self.agents.get_mut(&agent.id) {
+    /// Frees the IDs of a connected agent's given-up tasks, unless a confirmation is still due. Our
+    /// agent reports such a task before it confirms, and ignores its launch afterwards. On other
+    /// agents, the first update of a late launch shows it as a stray.
+    pub(super) fn forget_away_tasks(&mut self, agent: &AgentId) {
+        if let Some(record) = self.agents.get_mut(agent)
+            && record.unconfirmed_since.is_none()
+        {
             record
                 .tasks
                 .retain(|_, state| !matches!(state, LaunchState::Away(_)));
-            self.remove_if_empty(&agent.id);
+            self.remove_if_empty(agent);
         }
     }
 
-    /// An agent is registered again with `tasks`. The IDs of the `refused` ones belong to tasks on other agents.
+    /// An agent is registered again with `tasks`. The `refused` ones are completed, or their IDs belong to tasks on other agents.
     pub(crate) fn readmit(
         &mut self,
         agent: &Agent,
@@ -217,17 +236,17 @@ impl Launches {
     ) -> Vec<Decision> {
         self.remove_absent(&agent.id);
 
-        let launches = self
-            .agents
-            .get_mut(&agent.id)
-            .into_iter()
-            .flat_map(|record| &mut record.tasks);
-        for (launch, state) in launches {
-            if let LaunchState::Away(orders) = *state
-                && agent.has_task(&launch.key.0, &launch.key.1)
-            {
+        if let Some(record) = self.agents.get_mut(&agent.id) {
+            record.tasks.retain(|launch, state| {
+                if !agent.has_task(&launch.key.0, &launch.key.1) {
+                    return true;
+                }
+                let Some(orders) = state.orders() else {
+                    return false;
+                };
                 *state = LaunchState::Ordered(orders);
-            }
+                true
+            });
         }
         let mut decisions = self.repeat_orders(agent, tasks);
         for task in refused {
@@ -237,7 +256,7 @@ impl Launches {
         }
         decisions
             .extend(self.resume_runs(agent, |framework, id| agent.has_executor(framework, id)));
-        self.forget_away_tasks(agent);
+        self.forget_away_tasks(&agent.id);
         decisions
     }
 
@@ -256,7 +275,7 @@ impl Launches {
         if is_over(task.state) {
             return vec![Decision::CheckDrained];
         }
-        self.record_stray(task);
+        self.record_stray(task, task.resources.clone());
         // A disconnected agent gets the kill when it reports the task again.
         let is_connected = state
             .agents

@@ -236,7 +236,10 @@ impl Launches {
                 key.0.clone(),
                 Box::new(info.clone()),
             ));
-            if !report.was_connected && !framework.info.checkpoint() {
+            let run = self.run_mut(&report.agent.id, &key);
+            let is_given_up =
+                run.is_some_and(|run| run.is_away()) || !self.completes_recovery(report);
+            if !report.was_connected && !framework.info.checkpoint() && is_given_up {
                 decisions.push(Decision::ShutDownStray(key.clone()));
             }
             returned.insert(key);

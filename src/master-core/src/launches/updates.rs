@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use proto::mesos::TaskState;
 use proto::mesos::internal::StatusUpdate;
 
-use super::ends::End;
+use super::ends::{End, follows_end};
 use super::{
     Decision, KillReason, LaunchId, LaunchState, Launches, TaskKey, is_launching, key_of, listed,
 };
@@ -25,6 +25,8 @@ pub(crate) enum Subject {
     Unknown,
     Earlier,
     Stray,
+    /// A task whose end the framework has been sent. Its agent has lost that end in a restart.
+    Ended,
 }
 
 /// An agent states it only for tasks that it has.
@@ -34,6 +36,17 @@ fn latest_state(update: &StatusUpdate) -> Option<TaskState> {
 
 fn is_live(update: &StatusUpdate) -> bool {
     !is_terminal(update.status.state()) && !is_terminal(update.latest_state())
+}
+
+/// `None` for a disconnected agent, which sends the update again after it has reregistered.
+fn acknowledgement(
+    state: &State,
+    agent: &AgentId,
+    key: &TaskKey,
+    update: &StatusUpdate,
+) -> Option<Decision> {
+    let is_connected = state.agents.get(agent)?.connected;
+    is_connected.then(|| Decision::Acknowledge(key.clone(), update.uuid().into()))
 }
 
 impl Launches {
@@ -83,16 +96,25 @@ impl Launches {
             Some(LaunchState::Ordered(_) | LaunchState::Away(_)) | None => false,
         };
         if let Some(task) = task.filter(|_| !is_recorded) {
-            return (Subject::Listed, self.update_listed(task, update));
+            let mut decisions = self.update_listed(task, update);
+            let has_ended = task.status_update_state().is_some_and(is_terminal);
+            if !has_ended || is_terminal(update.status.state()) {
+                return (Subject::Listed, decisions);
+            }
+            decisions.extend(acknowledgement(state, agent, key, update));
+            return (Subject::Ended, decisions);
         }
         let runs = latest_state(update).is_some_and(|state| !is_over(state));
         if !is_recorded && namesake.is_none() && !runs {
-            return (Subject::Unknown, Vec::new());
+            if !follows_end(framework, agent, update) {
+                return (Subject::Unknown, Vec::new());
+            }
+            let decisions = Vec::from_iter(acknowledgement(state, agent, key, update));
+            return (Subject::Ended, decisions);
         }
         let mut decisions = Vec::new();
-        // A disconnected agent sends the update again after it has reregistered.
-        if state.agents.get(agent).is_some_and(|agent| agent.connected) {
-            decisions.push(Decision::Acknowledge(key.clone(), update.uuid().into()));
+        if let Some(acknowledgement) = acknowledgement(state, agent, key, update) {
+            decisions.push(acknowledgement);
             if is_recorded && is_terminal(update.status.state()) {
                 decisions.extend(self.forget(agent, &unlisted));
                 decisions.push(Decision::CheckDrained);
@@ -170,18 +192,24 @@ impl Launches {
             let latest = self.latest;
             let record = self.agent_mut(&agent.id);
             record.unconfirmed_since.get_or_insert(latest);
-            record.is_recovered = is_recovered;
+            if is_recovered {
+                self.recovering.insert(agent.id.clone());
+            }
         }
     }
 
     /// Returns the launches to ask about again. That waits for a confirmation, because an agent that has lost contact
     /// would take a question for the answer to its reregistration.
-    pub(crate) fn take_confirmation(&mut self, agent: &AgentId) -> BTreeSet<LaunchId> {
+    pub(crate) fn take_confirmation(&mut self, state: &State, agent: &AgentId) -> BTreeSet<LaunchId> {
+        self.recovering.remove(agent);
         let Some(record) = self.agents.get_mut(agent) else {
             return BTreeSet::new();
         };
         record.unconfirmed_since = None;
         let questioned = std::mem::take(&mut record.questioned);
+        if state.agents.get(agent).is_some_and(|agent| agent.connected) {
+            self.forget_away_tasks(agent);
+        }
         self.remove_if_empty(agent);
         questioned
     }

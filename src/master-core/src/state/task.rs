@@ -27,6 +27,8 @@ pub fn is_terminal(state: TaskState) -> bool {
 /// How the master learned of a task. Of two tasks with one ID, the one with the greater origin stays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Origin {
+    /// From the completed tasks that an agent reported. This master has never listed it.
+    Archived,
     /// From an agent that was unreachable or unknown.
     Returned,
     /// From an agent that stayed registered through a master failover.

@@ -9,7 +9,7 @@ use proto::numbers::mesos::scheduler::event;
 use proto::numbers::mesos::{task as number, task_status as status};
 
 use crate::Fields;
-use crate::state::Task;
+use crate::state::{Task, is_terminal};
 use crate::time::WallTime;
 
 /// The message of the update that reconciles a known task.
@@ -21,6 +21,8 @@ const USUAL_SIZE: usize = 320;
 /// Health and check are those of the last status; the container is that of the last status that has one.
 #[derive(Default)]
 pub(super) struct Latest<'a> {
+    /// Of the last status that is not an end.
+    live_state: Option<TaskState>,
     healthy: Option<bool>,
     container: Option<Fields<'a>>,
     check: Option<Fields<'a>>,
@@ -31,7 +33,13 @@ impl<'a> Latest<'a> {
     pub(super) fn read(task: &mut Fields<'a>) -> Self {
         let mut latest = Self::default();
         while let Some(mut fields) = task.message(number::STATUSES) {
+            let state = fields
+                .integer(status::STATE)
+                .and_then(|state| TaskState::try_from(state).ok());
             latest = Self {
+                live_state: state
+                    .filter(|state| !is_terminal(*state))
+                    .or(latest.live_state),
                 healthy: fields.integer(status::HEALTHY).map(|healthy| healthy != 0),
                 container: fields
                     .message(status::CONTAINER_STATUS)
@@ -87,8 +95,13 @@ fn write_status(writer: &mut Writer, task: &Task, now: WallTime) {
     let forwarded = fields
         .integer(number::STATUS_UPDATE_STATE)
         .and_then(|state| TaskState::try_from(state).ok());
+    // An end that was not forwarded must not overtake the earlier updates that the agent will send.
+    let state = forwarded
+        .or(Some(task.state).filter(|state| !is_terminal(*state)))
+        .or(latest.live_state)
+        .unwrap_or(TaskState::TaskStaging);
     writer.bytes(status::TASK_ID, id);
-    writer.enumeration(status::STATE, forwarded.unwrap_or(task.state) as i32);
+    writer.enumeration(status::STATE, state as i32);
     writer.string(status::MESSAGE, LATEST_STATE);
     writer.bytes(status::SLAVE_ID, agent);
     writer.double(status::TIMESTAMP, now.as_secs_f64());
@@ -165,7 +178,10 @@ mod tests {
             .unwrap();
             let update = latest_state(&task, now);
             let status = update.status.clone();
-            let state = told.status_update_state.unwrap_or(told.state);
+            let state = told
+                .status_update_state
+                .or(told.statuses.last().map(|status| status.state))
+                .unwrap_or(TaskState::TaskStaging as i32);
             assert_eq!(
                 (&status.task_id, &status.executor_id, status.state),
                 (&told.task_id, &told.executor_id, state)

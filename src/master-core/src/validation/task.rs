@@ -28,8 +28,8 @@ pub(crate) fn validate_task(task: &TaskInfo, framework: &Framework, agent: &Agen
 fn validate_alone(task: &TaskInfo, resources: &Resources, framework: &Framework, agent: &Agent, launches: &Launches) -> Validation {
     id::validate(&task.task_id.value)?;
     let id = TaskId::from(&task.task_id);
-    let being_killed = launches.is_stray(&agent.id, (framework.id.clone(), id.clone()));
-    if framework.tasks.contains_key(&id) || being_killed {
+    let is_held = launches.may_hold_id(&agent.id, (framework.id.clone(), id.clone()));
+    if framework.tasks.contains_key(&id) || is_held {
         return Err(format!("Task has duplicate ID: {id}"));
     }
     if framework.unreachable_tasks.contains(&id) {

@@ -179,15 +179,16 @@ fn message(message: &OutgoingMessage) -> String {
                 .collect();
             format!("{} reconcile [{}]{report}", message.slave_id.value, tasks.join(","))
         }
-        O::RunTask(message) => format!(
+        O::RunTask(launch) => format!(
             "{} of {} with {} pid {} launch_executor={}",
-            task_with_labels(&message.task),
-            message.framework.id.as_ref().unwrap().value,
-            Resources::from_proto(&message.task.resources),
-            message.pid(),
-            message.launch_executor()
+            task_with_labels(&launch.message.task),
+            launch.message.framework.id.as_ref().unwrap().value,
+            Resources::from_proto(&launch.message.task.resources),
+            launch.message.pid(),
+            launch.message.launch_executor()
         ),
-        O::RunTaskGroup(message) => {
+        O::RunTaskGroup(launch) => {
+            let message = &launch.message;
             let tasks: Vec<_> = message.task_group.tasks.iter().map(task_with_labels).collect();
             format!("[{}] executor {} launch_executor={}", tasks.join(","), message.executor.executor_id.value, message.launch_executor())
         }
@@ -303,18 +304,21 @@ pub fn reregister(words: &Words) -> m::ReregisterSlaveMessage {
         resources
     };
     let task = |text: &str| {
-        // After an `@`: the UUID of its one status, which is also that status's time.
+        // After an `@`: the UUID of its last status, which is also that status's time. In `@1+2`,
+        // a TASK_RUNNING precedes it.
         let (text, status) = text.split_once('@').map_or((text, None), |(text, status)| (text, Some(status)));
         let parts: Vec<&str> = text.split('/').collect();
-        let status = status.map(|number| TaskStatus {
+        let numbers: Vec<&str> = status.into_iter().flat_map(|list| list.split('+')).collect();
+        let statuses = numbers.iter().map(|number| TaskStatus {
             task_id: TaskId { value: parts[1].into() },
-            state: build::task_state(parts[2]),
+            state: build::task_state(if Some(number) == numbers.last() { parts[2] } else { "RUNNING" }),
             uuid: Some(build::uuid(number)),
             timestamp: number.parse().ok(),
             ..TaskStatus::default()
         });
         Task {
-            statuses: status.into_iter().collect(),
+            statuses: statuses.collect(),
+            status_update_state: words.list("end-sent").contains(&parts[1]).then(|| build::task_state(parts[2])),
             name: parts[1].into(),
             task_id: TaskId { value: parts[1].into() },
             framework_id: FrameworkId { value: parts[0].into() },
@@ -335,7 +339,13 @@ pub fn reregister(words: &Words) -> m::ReregisterSlaveMessage {
             ..ExecutorInfo::default()
         }
     };
+    let archive = |text: &str| m::archive::Framework {
+        framework_info: framework(&text.split('/').next().unwrap()),
+        pid: None,
+        tasks: vec![task(text)],
+    };
     m::ReregisterSlaveMessage {
+        completed_frameworks: words.list("completed").into_iter().map(archive).collect(),
         slave,
         version: Some(words.key("version").unwrap_or("1.11.0").into()),
         agent_capabilities: capabilities(words),

@@ -48,7 +48,7 @@ pub enum Subject {
     Teardown(String),
     /// An executor crashed, or its framework shut it down.
     ExecutorEnded(ExecutorKey),
-    /// A default executor exited after its last task.
+    /// A default executor exited after its last task, or the agent ends an executor that got none.
     ExecutorRetired(ExecutorKey),
     /// The operator ends all tasks of an agent.
     Evacuation(usize),

@@ -71,9 +71,9 @@ impl World {
     /// Called for every message to an agent.
     pub fn watch_disk_waits(&mut self, agent: usize, from: &Pid, message: &IncomingMessage) {
         match message {
-            IncomingMessage::RunTask(run) => self.watch_launch(agent, &run.task),
+            IncomingMessage::RunTask(run) => self.watch_launch(agent, &run.message.task),
             IncomingMessage::RunTaskGroup(run) => {
-                self.watch_launch(agent, &run.task_group.tasks[0]);
+                self.watch_launch(agent, &run.message.task_group.tasks[0]);
             }
             IncomingMessage::StatusUpdateAcknowledgement(message) => {
                 self.record_acknowledgement(agent, from, message);
@@ -141,7 +141,7 @@ impl World {
         let was_paused = self.process(node).paused_until > began;
         let is_limited = match wait {
             None => false,
-            Some(Wait::UserLookup) => !self.had_slow_answers_after(agent, began),
+            Some(Wait::UserLookup) => !self.found_user_after(agent, self.user_of(&name), began),
             Some(Wait::EarlierWrite) => is_disk_alone && !has_progress,
             Some(Wait::Sandbox | Wait::Delivery) => is_disk_alone,
         };

@@ -2,14 +2,17 @@
 //! [`crate::checks::causes`] concerns that task.
 
 mod answers;
+mod idle_executors;
 mod reused_ids;
+mod statuses;
 
 use agent_core::message::IncomingMessage;
 use agent_core::state::AgentState;
 use master_core::OutgoingMessage;
 use master_core::state::is_terminal;
+use proto::mesos::internal::{RunTaskGroupMessage, RunTaskMessage};
 use proto::mesos::task_status::{Reason, Source};
-use proto::mesos::{Offer, SlaveId, TaskState, TaskStatus};
+use proto::mesos::{Offer, SlaveId, TaskInfo, TaskState, TaskStatus};
 
 pub use self::reused_ids::note_listed_ids;
 use crate::checks::causes::{Cause, ExecutorKey, Subject};
@@ -41,8 +44,6 @@ pub struct Launch {
     id_was_free: bool,
     /// While it was on its way, a master listed a task with this ID.
     met_listed_id: bool,
-    /// When it reached the agent, an earlier task with its ID was running there.
-    met_namesake: bool,
     /// Whether the master asked for a new executor. Known once it has sent the launch.
     new_executor: Option<bool>,
     sent_at: Option<u64>,
@@ -64,6 +65,7 @@ pub struct Launch {
     /// After it was sent, its framework got the end of an earlier task with its ID, or of none.
     got_earlier_end: bool,
     reported_unreachable: bool,
+    received: statuses::Received,
 }
 
 impl Launch {
@@ -83,7 +85,23 @@ pub fn launch_of(name: &str) -> usize {
     Words::new(name).number("launch").expect("a launch number") as usize
 }
 
+/// The tasks of a launch, and whether it asks for a new executor.
+fn single(run: &RunTaskMessage) -> (&[TaskInfo], Option<bool>) {
+    (std::slice::from_ref(&run.task), run.launch_executor)
+}
+
+fn group(run: &RunTaskGroupMessage) -> (&[TaskInfo], Option<bool>) {
+    (&run.task_group.tasks, run.launch_executor)
+}
+
 impl World {
+    /// The user of the launch with this task name.
+    pub fn user_of(&self, name: &str) -> &str {
+        let scheduler = self.launches[launch_of(name)].scheduler;
+        let framework = self.frameworks.iter().find(|one| one.node == scheduler);
+        &framework.expect("the launch's framework").info.user
+    }
+
     /// Records the tasks of a `launch` step. Their launches get consecutive indexes.
     pub fn record_launches(&mut self, scheduler: Node, step: &Words, agent: usize, offer: &Offer) {
         let (group, number) = (step.at(3), step.key("executor").unwrap_or("0"));
@@ -117,7 +135,6 @@ impl World {
                 accepted_at: self.now,
                 id_was_free,
                 met_listed_id: false,
-                met_namesake: false,
                 new_executor: None,
                 sent_at: None,
                 arrived_at: None,
@@ -131,6 +148,7 @@ impl World {
                 ended: false,
                 got_earlier_end: false,
                 reported_unreachable: false,
+                received: statuses::Received::default(),
             });
         }
     }
@@ -138,8 +156,8 @@ impl World {
     /// Called for every message from a master.
     pub fn record_departure(&mut self, message: &OutgoingMessage) {
         let (tasks, new_executor) = match message {
-            OutgoingMessage::RunTask(run) => (std::slice::from_ref(&run.task), run.launch_executor),
-            OutgoingMessage::RunTaskGroup(run) => (&run.task_group.tasks[..], run.launch_executor),
+            OutgoingMessage::RunTask(run) => single(&run.message),
+            OutgoingMessage::RunTaskGroup(run) => group(&run.message),
             _ => return,
         };
         for task in tasks {
@@ -152,8 +170,8 @@ impl World {
     /// Called for every message to an agent.
     pub fn record_arrival(&mut self, from: &str, message: &IncomingMessage) {
         let (tasks, new_executor) = match message {
-            IncomingMessage::RunTask(run) => (std::slice::from_ref(&run.task), run.launch_executor),
-            IncomingMessage::RunTaskGroup(run) => (&run.task_group.tasks[..], run.launch_executor),
+            IncomingMessage::RunTask(run) => single(&run.message),
+            IncomingMessage::RunTaskGroup(run) => group(&run.message),
             _ => return,
         };
         for task in tasks {
@@ -162,11 +180,6 @@ impl World {
             let agent = self.agents[launch.executor.agent].core.as_ref();
             launch.missed_report =
                 agent.is_some_and(|core| core.snapshot().state == AgentState::Disconnected);
-            launch.met_namesake = self.containers.values().any(|container| {
-                container.agent == launch.executor.agent
-                    && container.framework.as_str() == launch.executor.framework
-                    && container.tasks.iter().any(|own| own.task == launch.task)
-            });
             launch.met_other_settings = self.containers.values().any(|container| {
                 container.docker != launch.docker && container.key() == launch.executor
             });
@@ -217,6 +230,7 @@ impl World {
         let at = status.timestamp.map_or(self.now, |seconds| {
             ((seconds * SECOND as f64) as u64 + MILLISECOND / 100).saturating_sub(EPOCH)
         });
+        self.check_order(scheduler, status, at);
         if source == Source::Master && status.reason() == Reason::Reconciliation {
             return self.require(self.check_answer(scheduler, status, at));
         }
@@ -461,22 +475,12 @@ impl World {
             return true;
         }
 
-        // An executor is shut down if all its tasks are killed before it gets one. That happens
-        // when it registers, which the lookup of its user can delay.
-        let kills_unstarted_task = |cause: &Cause| match &cause.subject {
+        self.has_cause(since, at, |cause| match &cause.subject {
+            Subject::ExecutorEnded(key) | Subject::ExecutorRetired(key) => key == executor,
+            // An executor does not start if the launch that asks for it is killed.
             Subject::Kill(_, task) => self.launches.iter().any(|other| {
                 other.executor == *executor && other.task == *task && !other.started()
             }),
-            _ => false,
-        };
-        let outage = self.start_of_outage_that_ended(executor.agent, since, at);
-        let killed_since = outage.map_or(since, |began| began.min(since));
-        if self.has_cause(killed_since, at, kills_unstarted_task) {
-            return true;
-        }
-
-        self.has_cause(since, at, |cause| match &cause.subject {
-            Subject::ExecutorEnded(key) | Subject::ExecutorRetired(key) => key == executor,
             Subject::Evacuation(agent) => *agent == executor.agent,
             _ => false,
         })

@@ -41,6 +41,10 @@ pub struct AgentHost {
     pub machine: Machine,
     pub sent_updates: SentUpdates,
     pub lookup_outages: super::users::Outages,
+    /// The user of each successful lookup, and when its answer arrives.
+    pub lookup_successes: Vec<(String, u64)>,
+    /// The runs that it has ended for lack of tasks.
+    pub idle_executors: std::collections::BTreeSet<agent_core::ids::ContainerId>,
     /// The agent was told that it is gone for good, so the operator empties its work directory.
     retired: bool,
 }
@@ -172,6 +176,7 @@ impl World {
                 format!("{node}: {detail}"),
             );
         }
+        self.record_idle_executors(agent);
         self.set_timer(node, due, move |world| {
             world.agent_event(agent, Event::Timeout)
         });

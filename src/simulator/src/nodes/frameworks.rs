@@ -426,6 +426,11 @@ impl World {
         let Some(known) = self.framework(node).tasks.get_mut(task) else {
             return;
         };
+        // The refusal of a duplicate ID does not end the task that has reported under it.
+        let is_live = known.state != TaskState::TaskStaging && !seems_over(known.state);
+        if is_live && status.message().contains("duplicate ID") {
+            return;
+        }
         (known.state, known.answered) = (state, true);
         if let Some(step) = known.relaunch.take_if(|_| seems_over(state)) {
             if step.has("prompt") {

@@ -14,7 +14,6 @@ pub type Outages = Vec<Outage>;
 
 pub struct Outage {
     user: String,
-    began: u64,
     until: u64,
     /// The lookups that have waited end with an error.
     fails: bool,
@@ -25,12 +24,7 @@ impl World {
         let (lasts, fails) = (self.duration_of(step), step.has("fails"));
         let until = self.now + lasts;
         let user = step.at(2).to_owned();
-        let outage = Outage {
-            user,
-            began: self.now,
-            until,
-            fails,
-        };
+        let outage = Outage { user, until, fails };
         self.agents[agent].lookup_outages.push(outage);
         self.calm_at = self.calm_at.max(until + SECOND);
 
@@ -40,17 +34,10 @@ impl World {
         }
     }
 
-    /// Whether waiting lookups may have been answered since then, which lets later ones wait on.
-    pub fn had_slow_answers_after(&self, agent: usize, since: u64) -> bool {
-        let mut outages = self.agents[agent].lookup_outages.iter();
-        outages.any(|outage| outage.until + SECOND > since && outage.until <= self.now)
-    }
-
-    /// The start of the earliest outage that ended within the period.
-    pub fn start_of_outage_that_ended(&self, agent: usize, from: u64, to: u64) -> Option<u64> {
-        let mut outages = self.agents[agent].lookup_outages.iter();
-        let ended = outages.find(|outage| outage.until + SECOND >= from && outage.until <= to);
-        ended.map(|outage| outage.began)
+    /// Whether a lookup of this user has succeeded since then, which lets its others wait on.
+    pub fn found_user_after(&self, agent: usize, user: &str, since: u64) -> bool {
+        let mut successes = self.agents[agent].lookup_successes.iter();
+        successes.any(|(name, at)| name == user && (since..=self.now).contains(at))
     }
 
     /// Carries out `Effect::LookUpUser`.
@@ -68,6 +55,10 @@ impl World {
             self.count("slow user lookup");
         }
 
+        if result.is_ok() {
+            let success = (name.to_owned(), self.now + delay);
+            self.agents[agent].lookup_successes.push(success);
+        }
         self.answer_agent(agent, delay, Event::UserLookedUp { ticket, result });
     }
 }

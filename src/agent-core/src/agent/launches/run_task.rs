@@ -13,6 +13,7 @@ use proto::mesos::internal::{ResourceVersionUuid, RunTaskGroupMessage, RunTaskMe
 use proto::mesos::task_status::Reason;
 use record::{info, warning};
 use resources::{Resources, needs_checkpointing, upgrade_resources};
+use validation::numbered::ReportId;
 
 use super::held_launches::may_be_overtaken;
 use crate::agent::registration::registered::is_path_component;
@@ -35,6 +36,8 @@ struct Assignment {
     group: bool,
     resource_version_uuids: Vec<ResourceVersionUuid>,
     launch_executor: Option<bool>,
+    /// The report that the master had applied, if it says so.
+    report: Option<ReportId>,
 }
 
 impl Assignment {
@@ -56,7 +59,7 @@ pub(in crate::agent) fn describe(tasks: &[mesos::TaskInfo], group: bool) -> Stri
 }
 
 impl Agent {
-    pub(in crate::agent) fn run_task(&mut self, from: &Pid, message: RunTaskMessage) {
+    pub(in crate::agent) fn run_task(&mut self, from: &Pid, message: RunTaskMessage, report: Option<ReportId>) {
         if !self.takes_tasks_from(from, "run task", &message.framework) {
             return;
         }
@@ -77,12 +80,13 @@ impl Agent {
             generated,
             tasks: vec![task],
             group: false,
+            report,
             resource_version_uuids: message.resource_version_uuids,
             launch_executor: message.launch_executor,
         });
     }
 
-    pub(in crate::agent) fn run_task_group(&mut self, from: &Pid, message: RunTaskGroupMessage) {
+    pub(in crate::agent) fn run_task_group(&mut self, from: &Pid, message: RunTaskGroupMessage, report: Option<ReportId>) {
         if !self.takes_tasks_from(from, "run task group", &message.framework) {
             return;
         }
@@ -97,6 +101,7 @@ impl Agent {
             generated: false,
             tasks: message.task_group.tasks,
             group: true,
+            report,
             resource_version_uuids: message.resource_version_uuids,
             launch_executor: message.launch_executor,
         });
@@ -140,6 +145,10 @@ impl Agent {
                 self.warn(format!("Ignoring running {what} because the agent is {state}"));
                 return;
             }
+        }
+        if !self.admit_by_report(&framework, &assignment.tasks, assignment.report) {
+            self.warn(format!("Ignoring running {what} because the master sent it before this agent reregistered"));
+            return;
         }
         let acknowledgements = self.awaited_acknowledgements(&framework, &assignment);
         // Masters see to it that this does not happen; an update could be of either.

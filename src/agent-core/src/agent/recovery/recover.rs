@@ -61,6 +61,9 @@ impl Agent {
             // They were another agent's.
             None => self.store_resource_state(Continuation::Written("resources")),
         }
+        if let Some(stored) = state.last_stored {
+            self.resume_resource_change(&stored);
+        }
         let containers = self.recoverable_containers(state.rebooted);
         self.effects.push(Effect::RecoverContainers { containers });
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use proto::mesos;
 use proto::mesos::TaskState;
-use proto::mesos::internal::{RegisterSlaveMessage, ReregisterSlaveMessage, archive};
+use proto::mesos::internal::{RegisterSlaveMessage, ReregisterSlaveMessage, StatusUpdate, archive};
 use resources::downgrade_resources;
 use stout::Duration;
 
@@ -12,7 +12,7 @@ use crate::agent::Agent;
 use crate::effect::Effect;
 use crate::state::{AgentState, ExecutorState, Framework, FrameworkState};
 use crate::status_updates::TaskStatusUpdateManager;
-use crate::task::create_task;
+use crate::task::{create_task, is_terminal};
 use crate::timers::Timer;
 
 /// Longest wait between two attempts.
@@ -106,8 +106,9 @@ fn report_framework(framework: &Framework, updates: &TaskStatusUpdateManager, me
     for executor in framework.executors.values() {
         // A new master would wait forever for an acknowledgement that has already been given.
         let unacknowledged = executor.terminated_tasks.iter().filter(|(id, _)| !updates.is_ending(&framework.id, id));
-        let sent = executor.launched_tasks.values().chain(unacknowledged.map(|(_, task)| task));
-        message.tasks.extend(sent.map(|task| downgraded_task((**task).clone())));
+        let ended = unacknowledged.map(|(id, task)| with_due_end((**task).clone(), updates.next_to_send(&framework.id, id)));
+        let sent = executor.launched_tasks.values().map(|task| (**task).clone()).chain(ended);
+        message.tasks.extend(sent.map(downgraded_task));
         message.tasks.extend(executor.queued_tasks.iter().map(|task| staging(task)));
         if !executor.generated_for_command_task && executor.state != ExecutorState::Terminated {
             let mut info = (*executor.info).clone();
@@ -125,6 +126,16 @@ fn report_framework(framework: &Framework, updates: &TaskStatusUpdateManager, me
             message.executor_infos.push(info);
         }
     }
+}
+
+/// Names an end that is next to be sent as forwarded, because an earlier process of this agent may have
+/// sent it. The master would otherwise reconcile the task as live.
+fn with_due_end(mut task: mesos::Task, next: Option<&StatusUpdate>) -> mesos::Task {
+    if let Some(end) = next.filter(|update| is_terminal(update.status.state)) {
+        task.status_update_state = Some(end.status.state);
+        task.status_update_uuid.clone_from(&end.uuid);
+    }
+    task
 }
 
 fn downgraded_task(mut task: mesos::Task) -> mesos::Task {

@@ -39,7 +39,7 @@ pub(in crate::agent) enum Report {
 #[derive(Debug)]
 pub(in crate::agent) struct Numbers {
     latest: ReportId,
-    /// The digest of the latest report.
+    /// The digest of the latest report, until that is answered.
     content: Option<u64>,
     /// The number of the first report since the master was detected.
     first_to_master: Option<u64>,
@@ -77,6 +77,10 @@ impl Numbers {
         }
     }
 
+    pub(in crate::agent) fn latest(&self) -> ReportId {
+        self.latest
+    }
+
     pub(super) fn master_lost(&mut self) {
         self.first_to_master = None;
     }
@@ -95,6 +99,7 @@ impl Agent {
         let message = self.reregister_message();
         let numbered = self.report_numbers.assign(message);
         self.send(master, numbered);
+        self.late_launches.all_reported();
     }
 
     /// A retry does not replace a report that has changed, because the master may ignore the retry.
@@ -163,6 +168,13 @@ impl Agent {
         self.report = Report::Outdated;
     }
 
+    /// The master does not list a task that is here, and would accept its ID after the confirmation.
+    pub(super) fn report_late_launch(&mut self, master: &Pid) {
+        self.report = Report::Outdated;
+        self.next_repeat = self.now;
+        self.report_again_if_needed(master);
+    }
+
     /// A leader answers a report before it launches. An earlier launch from its address belongs to a previous term, and
     /// the leader would kill that task if the report lacks it.
     pub(in crate::agent) fn awaits_new_leader(&self) -> bool {
@@ -185,6 +197,8 @@ impl Agent {
             return;
         }
 
+        // The launches that follow name this report. The next answer must make them recognizable.
+        numbers.content = None;
         self.report_unanswered = false;
         if self.report == Report::Changed {
             self.report = Report::Outdated;

@@ -31,6 +31,7 @@ impl Agent {
             return;
         }
         self.learn_ping_timeout(message.connection.as_ref());
+        self.late_launches.answered(report);
         let was_registered = self.state == AgentState::Running;
         match self.state {
             // The master would take the updates of tasks that it does not list for those of lost ones, and kill them.
@@ -55,6 +56,9 @@ impl Agent {
         self.abandoned.reregistered(self.now, report);
         self.report_answered(report);
         self.note_possibly_forgotten_tasks();
+        if self.has_given_up_launch(&message.reconciliations) {
+            self.report_late_launch(from);
+        }
         self.send_update_slave();
         for reconcile in &message.reconciliations {
             self.reconcile(reconcile, was_registered);

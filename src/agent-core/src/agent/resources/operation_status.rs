@@ -5,8 +5,10 @@ use proto::mesos::internal::{
     AcknowledgeOperationStatusMessage, ReconcileOperationsMessage, UpdateOperationStatusMessage,
     reconcile_operations_message as reconcile,
 };
+use proto::mesos::internal::slave::ResourceState;
 use proto::mesos::{self, OperationState};
 use record::warning;
+use resources::Resources;
 use stout::Duration;
 
 use crate::agent::{Agent, Continuation};
@@ -147,6 +149,24 @@ impl Agent {
             self.store_resource_state(Continuation::Written("resources"));
         } else {
             self.share_resources();
+        }
+    }
+
+    /// Repeats a write that neither the last process nor the recovery could finish. Its operations stay
+    /// pending, and launches on its volumes wait, as they did before the restart.
+    pub(in crate::agent) fn resume_resource_change(&mut self, stored: &ResourceState) {
+        self.resource_changes.change_from(&Resources::from_proto(&stored.resources));
+        self.store_resource_state(Continuation::Written("resources"));
+
+        let mut unfinished = Vec::new();
+        for (uuid, kept) in &mut self.operations {
+            if stored.operations.iter().all(|known| known.uuid != kept.operation.uuid) {
+                kept.durable = false;
+                unfinished.push(*uuid);
+            }
+        }
+        for uuid in unfinished {
+            self.store_resource_state(Continuation::OperationStored(uuid));
         }
     }
 }

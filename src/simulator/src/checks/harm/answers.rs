@@ -59,7 +59,6 @@ impl World {
             let justified = self.framework_was_removed(launch)
                 || self.status_may_be_lost(launch)
                 || self.missed_teardown(launch)
-                || self.continues_lost_task(launch)
                 || (launch.got_earlier_end && self.is_unknown_to_agent(launch))
                 // A refusal names only the task ID, and is attributed to the latest launch with it.
                 || self.namesakes(launch).any(|other| {

@@ -53,18 +53,6 @@ impl World {
             .any(|other| !other.id_was_free || holds_id(other))
     }
 
-    /// The agent ignores the launch because it still runs a lost task with that ID, which its
-    /// report lacked. That task's statuses then count as the launch's.
-    pub(super) fn continues_lost_task(&self, launch: &Launch) -> bool {
-        launch.met_namesake
-            && self.namesakes(launch).any(|other| {
-                other.accepted_at < launch.accepted_at
-                    && other.agent_id == launch.agent_id
-                    && (self.was_unreachable(other, launch.accepted_at)
-                        || self.was_disconnected(other, launch.accepted_at))
-            })
-    }
-
     /// If an agent returns with a lost task whose ID was used again, one of the two is killed.
     pub(super) fn loses_to_second_copy(&self, launch: &Launch, at: u64) -> bool {
         let mut others = self

@@ -64,12 +64,13 @@ impl World {
     pub fn watch_held_volumes(&mut self, agent: usize, message: &IncomingMessage) {
         let (framework, task, executor) = match message {
             IncomingMessage::RunTask(run) => {
+                let run = &run.message;
                 (&run.framework, &run.task, run.task.executor.as_ref())
             }
             IncomingMessage::RunTaskGroup(run) => (
-                &run.framework,
-                &run.task_group.tasks[0],
-                Some(&run.executor),
+                &run.message.framework,
+                &run.message.task_group.tasks[0],
+                Some(&run.message.executor),
             ),
             _ => return,
         };
