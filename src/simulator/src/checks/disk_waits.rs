@@ -71,9 +71,9 @@ impl World {
     /// Called for every message to an agent.
     pub fn watch_disk_waits(&mut self, agent: usize, from: &Pid, message: &IncomingMessage) {
         match message {
-            IncomingMessage::RunTask(run) => self.watch_launch(agent, &run.task),
+            IncomingMessage::RunTask(run) => self.watch_launch(agent, &run.message.task),
             IncomingMessage::RunTaskGroup(run) => {
-                self.watch_launch(agent, &run.task_group.tasks[0]);
+                self.watch_launch(agent, &run.message.task_group.tasks[0]);
             }
             IncomingMessage::StatusUpdateAcknowledgement(message) => {
                 self.record_acknowledgement(agent, from, message);
