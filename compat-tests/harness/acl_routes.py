@@ -103,7 +103,7 @@ MASTER = [
     *views("SUBSCRIBE GET_STATE /state /state-summary /doctor", "view_roles", "the-role"),
     *views("/registrar(1)/registry", "view_roles get_quotas get_maintenance_schedules", ""),
     *views("/registrar(1)/registry", "view_roles get_quotas get_maintenance_schedules", "the-role"),
-    *views("/removed-agents /agent-events", "", ""),
+    *views("/removed-agents /agent-events /silent-agents", "", ""),
     *views("/allocator/offer_constraints_debug", "view_frameworks", "suppressed_roles"),
     *views("/launching-tasks", "view_frameworks view_tasks", '"task_id":"t"'),
     *views("/task-command?framework_id=$FRAMEWORK&task_id=the-failure.0", "view_frameworks view_tasks access_sandboxes", "the-command"),

@@ -94,6 +94,15 @@ def test_doctor_names_a_missing_or_wrong_ca_and_a_missing_key(start, files, tmp_
     assert json.loads(run(mesos, f"mesos doctor -o json {options}").stdout)["leader"]
 
 
+def test_doctor_names_a_client_certificate_that_is_refused_without_an_alert(start, files, tmp_path):
+    pki.issue(tmp_path / "stranger", "stranger", pki.leaf("DNS:stranger"), ca=files / "ca")
+    master = start("certificate", require_client_cert=1, ca_file=files / "ca", verify_ipadd=1)
+    mesos = Mesos(tmp_path, master.address)
+
+    options = f"--ca {files}/ca --cert {tmp_path}/stranger --key {tmp_path}/stranger.key"
+    assert "check --cert and --key" in why_not_examined(mesos, options)
+
+
 def test_a_proxy_without_a_master_is_still_no_leader(files, tmp_path):
     listener = socket.create_server(("127.0.0.1", 0))
 

@@ -1,11 +1,12 @@
 """`mesos agent undrain --wait-healthy` ends a patch round for a reason, and for no other."""
 
+import os
 import shutil
 import signal
 
 import pytest
 
-from harness import privileges
+from harness import http, privileges
 from harness.cli import Mesos
 from harness.cluster import Cluster, OurMaster
 from harness.long import long
@@ -60,6 +61,53 @@ def test_an_agent_that_the_master_still_lists_is_awaited_and_so_is_its_replica(s
     assert "names" in site.mesos(f"agent undrain --attribute rack:r1 {BRIEF}", status=1)
 
 
+@privileges.needs(privileges.USERS)
+def test_a_failed_canary_deactivates_the_agent_and_an_untested_agent_is_no_success(site):
+    site.start()
+    site.drain(f"node1 {PATIENT}")
+    undrain = f"agent undrain node1 {PATIENT} --canary"
+
+    assert "could not subscribe" in site.mesos(f"{undrain} --canary-role=a//b", status=6)
+    assert states(site) == {"node1": "drained"}
+
+    assert "The canary failed on node1" in site.mesos(f"{undrain} --canary-command=false", status=1)
+    assert states(site) == {"node1": "deactivated"}
+
+    assert "is reactivated" in site.mesos(undrain)
+    ends = sorted(task["state"] for task in site.tasks("mesos-undrain-canary"))
+    assert ends == ["TASK_FAILED", "TASK_FINISHED"]
+
+    site.add_agent(resources="cpus:1;mem:16")
+    site.mesos("agent deactivate node2")
+    error = site.mesos(f"agent undrain node2 {PATIENT} --canary", status=6)
+    assert "node2 was not tested: The agent is full" in error
+    assert states(site) == {"node1": "active", "node2": "active"}
+    assert site.mesos.json("framework list") == []
+
+
+@privileges.needs(privileges.MOUNTS)
+def test_an_agent_whose_disk_is_full_stays_drained_but_one_that_is_filling_does_not(site):
+    def fill(path, percent):
+        with path.open("wb") as file:
+            os.posix_fallocate(file.fileno(), 0, (percent << 20) - shutil.disk_usage(path).used)
+        eventually(lambda: f"{percent} % of the space" in doctor(), 60, interval=0.5)
+
+    def doctor():
+        return http.get(site.master.address, "/doctor").text
+
+    with mounted(site.directory / "disk", "-t", "tmpfs", "-o", "size=100m", "small") as disk:
+        site.start(agents=0)
+        site.add_agent(work_dir=disk / "work")
+        site.drain(f"node1 {PATIENT}")
+
+        fill(disk / "packages", 99)
+        assert "disk_filling" in site.mesos(f"agent undrain node1 {PATIENT}", status=1)
+        assert states(site) == {"node1": "drained"}
+
+        fill(disk / "packages", 95)
+        assert "is reactivated" in site.mesos(f"agent undrain node1 {PATIENT}")
+
+
 @long
 def test_the_round_stops_at_a_machine_that_does_not_return(site):
     site.start(agents=2)
@@ -107,6 +155,7 @@ def test_an_agent_whose_disk_has_failed_stays_drained(site):
 
 
 @long
+@privileges.needs(privileges.USERS)
 @pytest.mark.open_cluster("the volumes have no principal")
 @pytest.mark.parametrize("is_declared", [True, False])
 def test_an_undrain_fails_while_the_single_database_stays_down(site, is_declared):
@@ -152,6 +201,18 @@ def test_a_replica_is_awaited_although_the_new_leader_has_never_heard_of_it(site
         scheduler.send_signal(signal.SIGCONT)
         assert process.wait(400) == 0, sees("")
     assert list(site.healthy("cache").values()) == ["node1"]
+
+
+@long
+def test_a_replica_is_awaited_although_a_busy_leader_has_forgotten_it(site):
+    site.start(max_completed_tasks_per_framework=0)
+    scheduler, _ = site.serve("cache", 1, "--on node1")
+    site.settle("cache", 1)
+    site.drain(f"node1 {PATIENT}")
+    assert site.tasks("cache") == []
+
+    scheduler.send_signal(signal.SIGSTOP)
+    assert "service cache" in site.mesos(f"agent undrain node1 {BRIEF}", status=6)
 
 
 @long

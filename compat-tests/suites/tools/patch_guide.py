@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+from harness import privileges
 from harness.batch import Batch
 from harness.cluster import Cluster
 from harness.long import long
@@ -19,6 +20,7 @@ from suites.tools.support.run_site import site  # noqa: F401
 # ruff: noqa: F811
 pytestmark = [
     long,
+    privileges.needs(privileges.USERS),  # The canary runs as `nobody`.
     pytest.mark.needs("mesos", *Cluster.HELPERS),
     pytest.mark.ours_only("Apache Mesos cannot kill single tasks"),
 ]

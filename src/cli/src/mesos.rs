@@ -10,6 +10,7 @@
 //!
 //! Upstream: `src/cli/mesos.cpp`, `src/cli/mesos-{ps,cat,tail,scp}`, `src/cli/resolve.cpp`, `src/python/cli_new`.
 
+pub mod canary;
 pub mod cluster;
 pub(crate) mod commands;
 mod completion;

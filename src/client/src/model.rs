@@ -78,6 +78,9 @@ pub struct Agent {
     pub drain_info: Option<Value>,
     pub version: String,
     pub registered_time: f64,
+    /// Only from `/slaves`.
+    #[serde(skip_serializing)]
+    pub reregistered_time: f64,
     pub attributes: Amounts,
     pub resources: Amounts,
     pub used_resources: Amounts,
@@ -92,9 +95,24 @@ pub struct Agent {
     /// When it registered and reregistered, in nanoseconds or 0. Only from the v1 API.
     #[serde(skip)]
     pub session: [i64; 2],
+    /// Filled in by the reader, because the state of a deactivated agent does not show it.
+    #[serde(skip)]
+    pub is_disconnected: bool,
+}
+
+/// A registered agent that is disconnected, or has missed pings.
+#[derive(Debug, Clone, Deserialize)]
+pub struct SilentAgent {
+    pub id: String,
+    pub connected: bool,
 }
 
 impl Agent {
+    /// Whether it is known to have no connection to the leader, but may return.
+    pub fn is_away(&self) -> bool {
+        self.is_disconnected || self.state.is_away()
+    }
+
     pub(crate) fn registered(mut self) -> Self {
         self.state = match &self.drain_info {
             Some(drain) if drain["state"] == "DRAINED" => AgentState::Drained,

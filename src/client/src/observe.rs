@@ -165,8 +165,7 @@ impl ClusterState {
         let agents = registered.map(|one| outcomes::Agent {
             id: one.id.as_str().into(),
             hostname: one.hostname.as_str().into(),
-            // Masters do not show whether a deactivated agent is connected.
-            connected: !one.state.is_away(),
+            connected: !one.is_away(),
             active: one.state == AgentState::Active,
             registered: one.registered_time.max(one.session[1] as f64 / 1e9),
         });

@@ -1,12 +1,14 @@
 //! Typed reads of the read-only endpoints, which many clusters leave open while the v1 API requires credentials.
 
+use std::collections::HashSet;
+
 use libprocess::http::percent_encode;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::model::{
-    Agent, AgentReport, AgentState, Flags, Framework, Leader, Metrics, Task, Version,
+    Agent, AgentReport, AgentState, Flags, Framework, Leader, Metrics, SilentAgent, Task, Version,
 };
 use crate::{Failure, Kind, Server};
 
@@ -63,6 +65,33 @@ impl Server {
         let mut agents: Vec<_> = registered.chain(listed.recovered_slaves).collect();
         agents.sort_by(|a, b| (&a.hostname, &a.id).cmp(&(&b.hostname, &b.id)));
         Ok(agents)
+    }
+
+    /// `None` if the leader does not serve this list, as is true of Apache Mesos.
+    pub async fn silent_agents(&self) -> Result<Option<Vec<SilentAgent>>, Failure> {
+        match self.get("/master/silent-agents").await {
+            Err(failure) if failure.kind == Kind::NotFound => Ok(None),
+            Err(failure) if failure.is_by_firewall_rule() => Ok(None),
+            listed => listed.map(Some),
+        }
+    }
+
+    /// Sets [`Agent::is_disconnected`] for the deactivated agents, if the leader can tell.
+    pub async fn mark_disconnected<'a>(
+        &self,
+        agents: impl IntoIterator<Item = &'a mut Agent>,
+    ) -> Result<(), Failure> {
+        let agents: Vec<_> = agents.into_iter().filter(|one| one.deactivated).collect();
+        if agents.is_empty() {
+            return Ok(());
+        }
+
+        let silent = self.silent_agents().await?.into_iter().flatten();
+        let ids: HashSet<_> = (silent.filter(|one| !one.connected).map(|one| one.id)).collect();
+        for agent in agents {
+            agent.is_disconnected = ids.contains(&agent.id);
+        }
+        Ok(())
     }
 
     /// The agents that are unreachable or gone. Apache Mesos keeps only their IDs, in the registry.

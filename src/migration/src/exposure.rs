@@ -8,7 +8,7 @@ const OF_AGENT_PROXY: [&str; 2] = ["/agent-proxy", "/task-command"];
 /// The routes below `/master` that Apache Mesos 1.11.0 lacks. A test compares them with `/help`.
 /// The rule for `/metrics/snapshot` also closes `/metrics/prometheus`, and the masters need
 /// `/replica/identity` for each other.
-const ADDED: [&str; 8] = [
+const ADDED: [&str; 9] = [
     "/agent-events",
     "/agent-proxy",
     "/doctor",
@@ -16,6 +16,7 @@ const ADDED: [&str; 8] = [
     "/kill-task",
     "/launching-tasks",
     "/removed-agents",
+    "/silent-agents",
     "/task-command",
 ];
 

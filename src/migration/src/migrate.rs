@@ -22,6 +22,11 @@ pub fn main() -> ExitCode {
         Command::Plan { docker_cni_chosen } => plan::run(options, docker_cni_chosen).await,
         Command::Status => status::run(options).await,
         Command::Snapshot { file } => snapshot::run(options, &file).await,
-        Command::Verify { file, wait, canary } => verify::run(options, &file, wait, &canary).await,
+        Command::Verify {
+            file,
+            wait,
+            canary,
+            canary_options,
+        } => verify::run(options, &file, wait, canary.then_some(&*canary_options)).await,
     })
 }

@@ -12,6 +12,8 @@ use sha2::{Digest as _, Sha256};
 
 /// The prefix of the labels for task options.
 pub const LABEL_PREFIX: &str = "mesos.run.";
+/// The label of a service that has the option `--pull`.
+pub const PULL_LABEL: &str = "mesos.run.pull";
 /// The label with the version of the replicas whose ID has none.
 pub const IMPLICIT_VERSION_LABEL: &str = "mesos.run-implicit-version";
 /// The label with the version whose update has failed.

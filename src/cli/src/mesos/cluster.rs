@@ -1,8 +1,9 @@
 //! A cluster as its leading master lists it.
 //!
-//! Start here. `names` decides what a typed name means. The other modules ask agents for what the
-//! master does not know.
+//! Start here. `names` decides what a typed name means, and `diagnosis` asks doctor. The other
+//! modules ask agents for what the master does not know.
 
+pub(super) mod diagnosis;
 pub(super) mod forgotten;
 pub(super) mod launch_phase;
 pub(super) mod launch_time;

@@ -19,7 +19,7 @@ use crate::views::building;
 
 type View = fn(&Context, &State, &Request) -> Value;
 
-const VIEWS: [(&str, &str, &str, View); 4] = [
+const VIEWS: [(&str, &str, &str, View); 5] = [
     (
         "/removed-agents",
         READONLY,
@@ -31,6 +31,12 @@ const VIEWS: [(&str, &str, &str, View); 4] = [
         READONLY,
         "Recent drains, deactivations and removals of agents.",
         agent_events,
+    ),
+    (
+        "/silent-agents",
+        READONLY,
+        "Registered agents that are disconnected, or have missed pings.",
+        silent_agents,
     ),
     (
         "/launching-tasks",
@@ -148,6 +154,18 @@ fn agent_events(context: &Context, state: &State, _: &Request) -> Value {
         .iter()
         .map(|event| entry(context, state, (&event.agent, event.what, event.time.0)))
         .collect()
+}
+
+/// Apache's lists show neither missed pings, nor whether a deactivated agent is connected.
+fn silent_agents(_: &Context, state: &State, _: &Request) -> Value {
+    let entries = state.agents.values().filter_map(|agent| {
+        let link = state.trouble.links.get(&agent.pid.address);
+        let missed = (link.and_then(|link| link.silence)).map_or(0, |one| one.missed_pings);
+        (!agent.connected || missed > 0).then(|| {
+            json!({ "id": agent.id.as_str(), "connected": agent.connected, "missed_pings": missed })
+        })
+    });
+    entries.collect()
 }
 
 /// Such a task may have no status yet, and so no time in any other endpoint.

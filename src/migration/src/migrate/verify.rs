@@ -27,8 +27,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use cli::mesos::canary::{Canary, CanaryOptions};
 use cli::mesos::cluster::{Cluster, follow_leader};
-use cli::mesos::migrate::CanaryOptions;
 use cli::mesos::options::Options;
 use cli::mesos::output::{Format, note};
 use cli::mesos::settings::Settings;
@@ -36,7 +36,6 @@ use cli::mesos::{Failure, Kind};
 
 use super::snapshot::model::Snapshot;
 use super::snapshot::{file, observe};
-use canary::Canary;
 use finding::{Finding, Verdict};
 use inquiry::Inquiry;
 use report::Report;
@@ -47,13 +46,12 @@ pub async fn run(
     options: &Options,
     path: &Path,
     wait: Option<Duration>,
-    canary: &CanaryOptions,
+    canary: Option<&CanaryOptions>,
 ) -> Result<u8, Failure> {
     let before = file::read(path)?;
     let settings = Settings::new(options)?;
     let canary = canary
-        .canary
-        .then(|| Canary::new(canary, &settings))
+        .map(|options| Canary::new(canary::NAME, options, &settings))
         .transpose()?;
     let mut inquiry = Inquiry::new(&before);
     let find_leader = async || connect(&settings, options.output, &before).await;
@@ -64,7 +62,7 @@ pub async fn run(
         canary_passed: BTreeSet::new(),
     };
     if let Some(canary) = canary.filter(|_| report.gravest() < Some(Verdict::Failing)) {
-        report.add_canary(canary.run(&inquiry.changed).await);
+        report.add_canary(canary::run(&canary, &inquiry.changed).await);
     }
     report.print(options.output)
 }

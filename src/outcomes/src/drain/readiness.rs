@@ -4,8 +4,8 @@
 //!
 //! * A replica elsewhere keeps running. It does not count if its agent is disconnected, draining,
 //!   or was just deactivated by somebody else. If at most three agents remain, the command asks
-//!   them directly. If it cannot reach agents, a frozen or partitioned agent counts until the
-//!   leader notices.
+//!   them directly. If it cannot reach agents, a frozen or partitioned agent counts until it has
+//!   missed a ping, or until Apache's leader marks it unreachable.
 //! * One remaining replica keeps a service up. A service that needs a majority can pause.
 //! * The scheduler replaces a task. Nothing is stopped while the scheduler is away. If it launches
 //!   nothing, the command stops after one group of agents.

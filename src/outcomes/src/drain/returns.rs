@@ -7,8 +7,9 @@
 //! Inferences, and what a wrong one costs:
 //!
 //! * The latest drain stopped the tasks that a drain ended after the agent's last launch. If the
-//!   agent is already active and that drain stopped nothing, the drain before it counts instead.
-//!   The command can then wait in vain, and names `--ignore`.
+//!   agent is no longer drained and that drain stopped nothing, the drain before it counts instead.
+//!   If no status names a drain either, each replica that finished there in the last 24 hours
+//!   counts. The command can then wait in vain, and names `--ignore`.
 //! * A scheduler relaunches a replica that declares its count or has a volume. If the service was
 //!   deleted while it had no live replica, the command waits in vain in the same way.
 
@@ -20,7 +21,7 @@ use proto::mesos::v1::master::response::GetState;
 use super::groups::{Group, GroupKey};
 use super::mobility::Listing;
 use super::room::Pin;
-use super::{Guard, Obstacle, Reading, Scene};
+use super::{Guard, MEMORY_SECONDS, Obstacle, Reading, Scene};
 use crate::{Condition, Task};
 
 const EXAMINE: &str = "To find the cause, see 'mesos service show NAME' and 'mesos task show TASK'";
@@ -38,26 +39,37 @@ pub(super) fn was_drained(task: &Task<'_>) -> bool {
         || task.condition() == Condition::Finished && !task.may_be_job()
 }
 
-/// When the agent launched its last task before its latest drain.
+/// When the agent launched its last task before its latest drain, or an earlier time.
 fn last_launch(scene: &Scene<'_>, agent: &str) -> f64 {
     let tasks = scene.reading.now.tasks.iter();
     let tasks = tasks.filter(|task| task.agent_id == agent);
 
-    // An active agent has launched tasks since that drain.
+    // An agent that was reactivated has launched tasks since that drain.
     let mut drained_at = f64::INFINITY;
-    if scene.index.agents.get(agent).is_some_and(|one| one.active) {
-        // Any replica may have exited with 0 since then, so a drain's own reason is better proof.
-        let stops = tasks.clone().filter(|task| was_drained(task));
-        let latest = stops.max_by(|a, b| {
-            let is_certain = |task: &Task<'_>| task.reason == Some(Reason::SlaveDraining);
-            (is_certain(a).cmp(&is_certain(b))).then(a.updated.total_cmp(&b.updated))
-        });
-        drained_at = latest.map_or(0.0, |task| task.updated);
+    if !scene.reading.draining.contains(agent) {
+        // Any replica may have exited with 0 since then, so only a drain's own reason dates it.
+        let stops = (tasks.clone()).filter(|task| task.reason == Some(Reason::SlaveDraining));
+        match stops.map(|task| task.updated).reduce(f64::max) {
+            Some(latest) => drained_at = latest,
+            None => return scene.reading.now.time - MEMORY_SECONDS,
+        }
     }
 
     // A task that never ran has its first status from the drain's kill.
     let launches = tasks.filter(|task| task.ran()).map(|task| task.started);
     launches.filter(|at| *at < drained_at).fold(0.0, f64::max)
+}
+
+/// A replica that finished several times is still one replica.
+fn most_at_once(tasks: &[&Task<'_>]) -> usize {
+    // A task that never ran has no time at which it was launched.
+    let (ran, others): (Vec<&Task<'_>>, Vec<_>) = tasks.iter().partition(|task| task.ran());
+    let running_at = |time: f64| {
+        let running = (ran.iter()).filter(|task| (task.started..=task.updated).contains(&time));
+        running.count()
+    };
+    let counts = ran.iter().map(|task| running_at(task.started));
+    counts.max().unwrap_or(0) + others.len()
 }
 
 impl Guard {
@@ -97,7 +109,7 @@ impl Guard {
             });
 
             if let Some(since) = stopped.iter().map(|task| task.updated).reduce(f64::min) {
-                let replicas = stopped.len();
+                let replicas = most_at_once(&stopped);
                 returns.insert(key.clone(), Awaited { replicas, since });
             }
         }

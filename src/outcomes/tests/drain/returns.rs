@@ -85,6 +85,58 @@ fn another_service_that_exits_after_the_undrain_hides_no_replica_from_a_second_r
 }
 
 #[test]
+fn kills_that_were_reported_as_finished_hide_no_replica_from_a_second_run() {
+    let mut site = Site::pinned("db@a db@a worker@a", Pin::Volume);
+    site.reading.draining.insert("a".to_owned());
+    (0..3).for_each(|task| site.update(task, TaskFinished));
+    site.undrain();
+
+    // One replica of each service returns, exits with 0 and is replaced.
+    for service in ["db@a", "worker@a"] {
+        let relaunch = site.launch(service);
+        site.lacks_after(1.0);
+        site.update(relaunch, TaskFinished);
+        site.lacks_after(1.0);
+        site.launch(service);
+    }
+
+    site.wait_again();
+    assert!(site.lacks_after(60.0).contains("1 of 2 replicas"));
+    site.launch("db@a");
+    assert_eq!(site.lacks_after(10.0), "");
+}
+
+#[test]
+fn a_replica_without_a_count_that_has_finished_twice_is_awaited_once() {
+    let mut site = Site::checked("db@a");
+    site.hardware.add_volume();
+    site.update(0, TaskFinished);
+    site.undrain();
+    let relaunch = site.launch("db@a");
+    site.lacks_after(1.0);
+    site.update(relaunch, TaskFinished);
+
+    site.wait_again();
+    assert!(site.lacks_after(1.0).contains("0 of 1 replicas"));
+    site.launch("db@a");
+    assert_eq!(site.lacks_after(10.0), "");
+}
+
+#[test]
+fn a_launch_before_a_failed_canary_hides_no_replica_from_a_second_run() {
+    let mut site = Site::pinned("db@a", Pin::Volume);
+    site.drain_without_guard("a");
+    site.undrain();
+    let canary = site.launch("other/canary@a");
+    site.update(canary, TaskFailed);
+    site.reading.now.agents[0].active = false;
+
+    site.wait_again();
+    site.reading.now.agents[0].active = true;
+    assert!(site.lacks_after(60.0).contains("task t0 on a has ended"));
+}
+
+#[test]
 fn trouble_on_other_agents_is_ignored() {
     let mut site = Site::pinned("db@a db@x db@y broken@x", Pin::Volume);
     site.drain_without_guard("a");

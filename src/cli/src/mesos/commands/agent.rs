@@ -46,7 +46,7 @@ pub enum Command {
     Drain(Drain),
     /// Offer drained agents again
     #[command(after_help = "Example: mesos agent undrain node7\n\n\
-        After a reboot: mesos agent undrain node7 --wait-healthy")]
+        After a reboot: mesos agent undrain node7 --wait-healthy --canary")]
     Undrain(Undrain),
     /// Stop offering agents; their tasks keep running
     #[command(after_help = "Example: mesos agent deactivate node7")]

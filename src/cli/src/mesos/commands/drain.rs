@@ -6,6 +6,7 @@ mod health;
 mod observer;
 mod obstacles;
 mod probes;
+mod proof;
 mod rolling;
 mod selection;
 mod undrain;

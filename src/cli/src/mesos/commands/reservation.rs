@@ -1,16 +1,22 @@
 //! `mesos reservation` and `mesos volume`. A persistent volume is reserved disk with an id.
 
+mod confirmation;
 mod create;
 
+use outcomes::runbooks;
 use proto::mesos;
+use proto::mesos::offer::operation::Type;
 use resources::{Resource, Resources};
 use serde::Serialize;
 use serde_json::Value;
 
+use self::confirmation::Confirmation;
 use crate::mesos::client::{Read, Write};
+use crate::mesos::cluster::diagnosis::Diagnosis;
 use crate::mesos::cluster::names::{self, Named};
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::Agent;
+use crate::mesos::output::escaped;
 use crate::mesos::output::plan::{Preview, Touched};
 use crate::mesos::output::table::Table;
 use crate::mesos::output::watch::Watch;
@@ -341,10 +347,15 @@ impl Release {
             agent: &agent.id,
             resources: resources_of(&touched),
         };
+        let confirmation = Confirmation::prepare(cluster, &agent.id, Type::Unreserve).await?;
         remove(cluster, call, &touched).await?;
-        cluster.format.done(&format!(
-            "The master is releasing the reservations {whose}."
-        ))
+
+        let is_released = |one: &Reserved| {
+            let mut released = touched.reservations.iter();
+            released.any(|other| other.resource == one.resource)
+        };
+        (confirmation.wait(|listed| !listed.iter().any(is_released))).await?;
+        (cluster.format).done(&format!("The reservations {whose} are released."))
     }
 }
 
@@ -385,9 +396,42 @@ impl Volume {
             agent: &volume.agent_id,
             volumes: resources_of(&touched),
         };
+        let confirmation = Confirmation::prepare(cluster, &volume.agent_id, Type::Destroy).await?;
         remove(cluster, call, &touched).await?;
-        cluster
-            .format
-            .done(&format!("The master is destroying {name}."))
+
+        // The disk stays reserved, so a list without the role is one that ACLs have filtered.
+        let is_destroyed = |listed: &[Reserved]| {
+            listed.iter().any(|one| one.role == volume.role)
+                && !(listed.iter()).any(|one| one.is_volume(volume.id(), &volume.role))
+        };
+        confirmation.wait(is_destroyed).await?;
+        check_deletion(cluster, volume).await?;
+        cluster.format.done(&format!("The {name} is destroyed."))
+    }
+}
+
+/// Our agent destroys a volume even if it cannot delete all files, and tells only doctor.
+async fn check_deletion(cluster: &Cluster, volume: &Reserved) -> Result<(), Failure> {
+    const FINDING: &str = "volumes_undeleted";
+
+    // The volume is destroyed, so a doctor that does not respond is no reason to fail.
+    let diagnosis = Diagnosis::read(cluster, &volume.agent_id).await;
+    let diagnosis = diagnosis.unwrap_or_default();
+
+    // Doctor quotes the path, which ends with the volume's ID or is the root of a MOUNT disk.
+    let source = volume.resource.disk().and_then(|disk| disk.source.as_ref());
+    let mount = source.and_then(|source| source.mount.as_ref());
+    let path_end = match mount {
+        Some(mount) => format!("{}'", mount.root()),
+        None => format!("/{}/{}'", volume.role.replace('/', " "), volume.id()),
+    };
+    let mut lines = diagnosis.iter().flat_map(Diagnosis::lines);
+    match lines.find(|(id, line)| *id == FINDING && line.evidence.contains(&path_end)) {
+        Some((_, line)) => Err(Failure::new(escaped(&format!(
+            "The volume is destroyed, but still has data: {}. See {}",
+            line.evidence,
+            runbooks::path(FINDING)
+        )))),
+        None => Ok(()),
     }
 }

@@ -3,6 +3,7 @@
 mod addresses;
 mod diff;
 mod import;
+mod stored_image;
 mod wait;
 
 use std::fmt::Display;
@@ -253,7 +254,8 @@ async fn read(
     framework: Option<&str>,
 ) -> Result<(Vec<Service>, usize), Failure> {
     let time = cluster.master.leader_time().await?;
-    let state = state(cluster).await?;
+    let mut state = state(cluster).await?;
+    cluster.master.mark_disconnected(&mut state.agents).await?;
     let mut services = outcomes::services(&Observation {
         time,
         ..state.observation()
@@ -336,7 +338,8 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
     hide_namesake_jobs(&mut services, typed);
     let service = names::find(&services, typed)?;
     let summary = &service.summary;
-    let snapshot = cluster.snapshot().await?;
+    let mut snapshot = cluster.snapshot().await?;
+    (cluster.master.mark_disconnected(&mut snapshot.agents)).await?;
     let (tasks, mut ended_tasks): (Vec<_>, Vec<_>) = snapshot
         .tasks
         .iter()

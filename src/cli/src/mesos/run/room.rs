@@ -10,20 +10,20 @@ use serde_json::Value;
 
 use super::Arguments;
 use super::definition::constraints;
-use crate::mesos::model::Amounts;
+use crate::mesos::model::{Amounts, SilentAgent};
 
 pub const SCALARS: [&str; 3] = ["cpus", "mem", "gpus"];
 
 /// The amounts of [`SCALARS`].
 pub type Size = [f64; 3];
 
-/// The agents that are active or deactivated, by ID. Those that are disconnected or drained are missing.
+/// The agents that are active or deactivated, by ID. Silent and drained agents are missing.
 pub type Agents = BTreeMap<String, Room>;
 
 #[derive(Clone, Debug, Default)]
 pub struct Room {
     pub hostname: String,
-    /// It takes no task, and the master does not show whether it is connected.
+    /// It takes no task, and Apache's master does not show whether it is connected.
     pub is_deactivated: bool,
     /// It does not satisfy `--on`.
     pub is_excluded: bool,
@@ -78,6 +78,14 @@ pub fn is_active(agents: &Agents, id: &str) -> bool {
 #[derive(Deserialize)]
 pub struct ListedAgents {
     slaves: Vec<ListedAgent>,
+}
+
+impl ListedAgents {
+    /// The replicas on these agents may be dead, so they must not justify a kill.
+    pub fn remove(&mut self, silent: &[SilentAgent]) {
+        let ids: BTreeSet<_> = silent.iter().map(|agent| &agent.id).collect();
+        self.slaves.retain(|agent| !ids.contains(&agent.id));
+    }
 }
 
 #[derive(Default, Deserialize)]

@@ -63,7 +63,12 @@ impl SharedCluster {
     }
 
     pub async fn agents(&self) -> Result<Rc<ListedAgents>, Failure> {
-        let request = async { self.leader().await.master.get("/master/slaves").await };
+        let request = async {
+            let master = self.leader().await.master;
+            let mut agents: ListedAgents = master.get("/master/slaves").await?;
+            agents.remove(&master.silent_agents().await?.unwrap_or_default());
+            Ok(agents)
+        };
         share(&self.agents, request).await
     }
 

@@ -10,10 +10,16 @@ pub(super) async fn with_cause(master: &Server, failure: Failure) -> Failure {
     // A dying master, or a proxy without one, also closes connections. A handshake proves TLS.
     let cause = if failure.is_tls_refusal() {
         failure.to_string()
-    } else if failure.is_transient() && master.access.tls.is_none() && master.speaks_tls().await {
+    } else if !failure.is_transient() || !master.speaks_tls().await {
+        return failure;
+    } else if master.access.tls.is_none() {
         format!("{master} requires TLS: use --ca, and --cert and --key if it verifies clients")
     } else {
-        return failure;
+        // A master sends no alert if it refuses the name in a client's certificate.
+        format!(
+            "{master} closes the connection after the TLS handshake: check --cert and --key, or \
+             the masters behind it if it is a proxy"
+        )
     };
 
     let has_expired = cause.contains("expired");

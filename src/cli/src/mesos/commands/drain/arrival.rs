@@ -9,18 +9,18 @@ use client::Server;
 use libprocess::http::{HeaderMap, StatusCode};
 use outcomes::drain::Obstacle;
 use outcomes::runbooks;
-use serde::Deserialize;
 use tokio::time::{sleep, timeout};
 
 use super::INTERVALS;
 use super::obstacles::{Obstacles, Waiter};
 use super::probes::server;
+use crate::mesos::cluster::diagnosis::Diagnosis;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{Agent, AgentState, name_and_id, name_or};
 use crate::mesos::output::{escaped, note};
 use crate::mesos::{Failure, Kind};
 
-/// With these findings, the agent's tasks would fail.
+/// With these findings, the agent's tasks would fail. Doctor marks others with `stops_work`.
 const FAULTS: [&str; 4] = [
     "data_disk_failing",
     "disk_read_only",
@@ -36,39 +36,6 @@ const START_AGENT: &str = "Check that the machine is up and that this one can re
     the agent's log. A starting agent does not answer until Docker does";
 pub const NEW_ID: &str = "Frameworks find persistent volumes by the agent's ID: see 'The agent \
     has a new ID' in docs/runbooks/agent-lost.md";
-
-#[derive(Deserialize)]
-struct Report {
-    complete: bool,
-    agent_checked: Option<bool>,
-    findings: Vec<Finding>,
-}
-
-#[derive(Deserialize)]
-struct Finding {
-    id: String,
-    #[serde(default)]
-    objects: Vec<Object>,
-}
-
-#[derive(Deserialize)]
-struct Object {
-    kind: String,
-    id: String,
-    evidence: String,
-}
-
-impl Report {
-    /// The ID and the evidence of one of these findings about the agent.
-    fn about(&self, agent: &Agent, findings: &[&str]) -> Option<(&str, &str)> {
-        let mut wanted = (self.findings.iter()).filter(|one| findings.contains(&one.id.as_str()));
-        wanted.find_map(|finding| {
-            let mut objects = finding.objects.iter();
-            let object = objects.find(|one| one.kind == "agent" && one.id == agent.id)?;
-            Some((finding.id.as_str(), object.evidence.as_str()))
-        })
-    }
-}
 
 enum Progress {
     /// As the leader now lists it.
@@ -179,23 +146,20 @@ fn new_id(drained: &Agent, id: &str) -> Failure {
 }
 
 async fn ask_doctor(cluster: &Cluster, agent: Agent, server: &Server) -> Result<Progress, Failure> {
-    let id = libprocess::http::percent_encode(&agent.id);
-    let path = format!("/master/doctor?agent={id}");
-    let report: Report = match cluster.master.get(&path).await {
-        Err(failure) if failure.kind == Kind::NotFound || failure.is_by_firewall_rule() => {
-            return Ok(unchecked(agent, "this master has no doctor"));
-        }
-        report => report?,
+    let Some(report) = Diagnosis::read(cluster, &agent.id).await? else {
+        return Ok(unchecked(agent, "this master has no doctor"));
     };
 
-    if let Some((finding, evidence)) = report.about(&agent, &FAULTS) {
+    let fault = (report.lines()).find(|(id, line)| line.stops_work || FAULTS.contains(id));
+    if let Some((finding, line)) = fault {
         let runbook = runbooks::path(finding);
-        let failure = Failure::new(escaped(&format!("Doctor reports {finding}: {evidence}")));
+        let text = format!("Doctor reports {finding}: {}", line.evidence);
+        let failure = Failure::new(escaped(&text));
         return Err(failure.and(&format!("No agent was reactivated. See {runbook}")));
     }
-    if let Some((_, evidence)) = report.about(&agent, &ABSENCES) {
+    if let Some((_, line)) = report.lines().find(|(id, _)| ABSENCES.contains(id)) {
         // The rest of the line has times that change at every reading.
-        let fact = evidence.split(';').next().unwrap_or(evidence);
+        let fact = line.evidence.split(';').next().unwrap_or_default();
         return Ok(blocked(&agent, fact));
     }
 

@@ -76,7 +76,7 @@ impl Observer {
             self.removed.remove(&agent.id);
         }
         self.add_forgotten(cluster, &mut observed.state).await;
-        mark_silent_agents(cluster, &mut observed, next).await;
+        mark_silent_agents(cluster, &mut observed, next).await?;
         Ok(observed)
     }
 
@@ -102,7 +102,8 @@ impl Observer {
         }
     }
 
-    /// A new leader may not know the tasks that ended before its election. Their agents do.
+    /// A new leader may not know the tasks that ended before its election, and any leader keeps only
+    /// a framework's latest ones. Their agents know them.
     async fn add_forgotten(&mut self, cluster: &Cluster, state: &mut Snapshot) {
         let mut reported = Vec::new();
         let emptied = state
@@ -111,11 +112,14 @@ impl Observer {
             .filter(|agent| has_begun(agent) || self.resumed.contains(&agent.id));
         for agent in emptied {
             let has_reregistered = agent.session[1] != 0;
-            if !self.asked.insert(agent.id.clone()) || !has_reregistered {
+            let may_know_more = has_reregistered || self.resumed.contains(&agent.id);
+            if !self.asked.insert(agent.id.clone()) || !may_know_more {
                 continue;
             }
             match server(cluster, agent).explained_tasks().await {
                 Ok(tasks) => reported.extend(tasks),
+                // The same leader usually knows them, and a drained agent may be switched off.
+                Err(_) if !has_reregistered => {}
                 Err(failure) => note(&format!(
                     "Warning: replicas that {} lost before a change of leader may be overlooked. {failure}",
                     name_or(&agent.hostname, &agent.id)

@@ -1,4 +1,5 @@
-//! Finds agents that are down although the leader does not show it. Their tasks must not count as healthy.
+//! Finds agents that are down although the leader lists them as registered. Their tasks must not
+//! count as healthy.
 
 use std::time::Duration;
 
@@ -6,9 +7,9 @@ use client::{Observed, Server};
 use outcomes::drain::{AgentIds, relied_on};
 use tokio::task::JoinSet;
 
-use crate::mesos::Kind;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{Agent, AgentState};
+use crate::mesos::{Failure, Kind};
 
 const AGENT_TIMEOUT: Duration = Duration::from_secs(3);
 const MOST_AT_ONCE: usize = 128;
@@ -20,10 +21,18 @@ pub fn server(cluster: &Cluster, agent: &Agent) -> Server {
 }
 
 /// `next` are the agents that are about to be drained, if any.
-pub async fn mark_silent_agents(cluster: &Cluster, observed: &mut Observed, next: &AgentIds) {
+pub async fn mark_silent_agents(
+    cluster: &Cluster,
+    observed: &mut Observed,
+    next: &AgentIds,
+) -> Result<(), Failure> {
     let state = &observed.state;
-    let mut down = silent(cluster, state, &possibly_disconnected(observed)).await;
-    // The leader needs over a minute to notice that an agent is frozen.
+    let mut down = match cluster.master.silent_agents().await? {
+        Some(agents) => agents.into_iter().map(|agent| agent.id).collect(),
+        None => silent(cluster, state, &possibly_disconnected(observed)).await,
+    };
+
+    // An agent that has just frozen has not missed a ping yet.
     if !next.is_empty() {
         let relied_on = relied_on(&observed.observation(), next);
         // Silence means nothing on a workstation that cannot reach agents.
@@ -37,9 +46,10 @@ pub async fn mark_silent_agents(cluster: &Cluster, observed: &mut Observed, next
             agent.state = AgentState::Disconnected;
         }
     }
+    Ok(())
 }
 
-/// The leader counts the deactivated agents that are disconnected, but does not name them.
+/// Apache's leader counts the deactivated agents that are disconnected, but does not name them.
 fn possibly_disconnected(observed: &Observed) -> AgentIds {
     let metrics = observed.metrics.as_ref();
     let counted = metrics.and_then(|[_, after]| after.count("master/slaves_disconnected"));

@@ -75,18 +75,15 @@ async fn deactivate(
         counted(agents.len(), "agent")
     ));
     for agent in agents.iter().filter(|agent| !agent.deactivated) {
-        // A second deactivation changes nothing.
-        let request = async {
-            while let Err(failure) = cluster
-                .master
-                .write(Write::DeactivateAgent(&agent.id))
-                .await
-            {
-                cluster.recover(failure).await?;
-            }
-            Ok(())
-        };
-        within(limit, request).await?;
+        within(limit, deactivate_one(cluster, agent)).await?;
+    }
+    Ok(())
+}
+
+/// Outlasts a change of leader, because a second deactivation changes nothing.
+pub async fn deactivate_one(cluster: &mut Cluster, agent: &Agent) -> Result<(), Failure> {
+    while let Err(failure) = (cluster.master.write(Write::DeactivateAgent(&agent.id))).await {
+        cluster.recover(failure).await?;
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! `agent undrain`. With `--wait-healthy`, it waits for the agents, reactivates them, and waits for
-//! the replicas that only they can hold.
+//! `agent undrain`. With `--wait-healthy`, it waits for the agents, reactivates them, tests them
+//! with the canary, and waits for the replicas that only they can hold.
 
 use std::time::Duration;
 
@@ -10,8 +10,9 @@ use super::batch::{self, Results, unless_interrupted};
 use super::health::Health;
 use super::rolling::within;
 use super::warnings::ids;
-use super::{NOT_DEACTIVATED, STORED_BUT_NOT_REGISTERED, Selection, Wait};
+use super::{NOT_DEACTIVATED, STORED_BUT_NOT_REGISTERED, Selection, Wait, proof};
 use crate::mesos::Failure;
+use crate::mesos::canary::{Canary, CanaryOptions};
 use crate::mesos::client::Write;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{Agent, AgentState, name_and_id};
@@ -35,6 +36,12 @@ pub struct Undrain {
     /// Do not wait for this service or framework, or for SERVICE@FRAMEWORK; can be repeated
     #[arg(long, value_name = "NAME", requires = "wait_healthy")]
     ignore: Vec<String>,
+    /// Run a small task on each agent after its reactivation, and deactivate the agent again if
+    /// the task fails
+    #[arg(long, requires = "wait_healthy")]
+    canary: bool,
+    #[command(flatten)]
+    canary_options: Box<CanaryOptions>,
 }
 
 impl Undrain {
@@ -71,6 +78,10 @@ impl Undrain {
         agents: &[&Agent],
         results: &mut Results<'_>,
     ) -> Result<(), Failure> {
+        let connection = cluster.settings.clone();
+        let new_canary = || Canary::new(proof::NAME, &self.canary_options, &connection);
+        let canary = self.canary.then(new_canary).transpose()?;
+
         let mut arrived = Vec::new();
         for agent in agents {
             if let (AgentState::Draining, Some(limit)) = (&agent.state, self.wait.wait) {
@@ -92,6 +103,10 @@ impl Undrain {
         let mut health = Health::of_undrain(limit, snapshot, settings);
         health.expect_returns(cluster, &selected).await?;
 
+        let mut subscribed = None;
+        if let Some(canary) = &canary {
+            subscribed = Some((canary, proof::subscribe(canary).await?));
+        }
         for (index, agent) in arrived.iter().enumerate() {
             if !agent.deactivated {
                 results.set(index, "already active")?;
@@ -104,6 +119,9 @@ impl Undrain {
             results.record(index, request).await?;
         }
 
+        if let Some(subscribed) = subscribed {
+            proof::run(cluster, subscribed, agents, limit, results).await?;
+        }
         health.returned(cluster, &selected).await?;
         let count = counted(agents.len(), "agent");
         note(&format!("Undrained {count}; no replica is outstanding"));

@@ -5,12 +5,14 @@
 
 use std::time::{Duration, Instant};
 
+use proto::mesos::offer::operation::Type;
 use proto::mesos::resource::disk_info::Persistence;
 use proto::mesos::resource::{DiskInfo, ReservationInfo, reservation_info};
 use proto::mesos::{Label, Labels, Resource, Volume, value, volume};
 use tokio::time::sleep;
 
 use super::Reserved;
+use super::confirmation::Confirmation;
 use crate::mesos::client::Write;
 use crate::mesos::cluster::Cluster;
 use crate::mesos::cluster::names::Prefix;
@@ -68,9 +70,10 @@ fn is_conflict(failure: &Failure) -> bool {
 
 impl Create {
     pub async fn run(&self, cluster: &Cluster) -> Result<(), Failure> {
-        let agents = cluster.agents().await?;
+        let mut agents = cluster.agents().await?;
+        cluster.master.mark_disconnected(&mut agents).await?;
         let agent = Prefix::Refuse.find(&agents, &self.agent)?;
-        if agent.state.is_away() {
+        if agent.is_away() {
             let text = format!("Agent {} is disconnected", agent.hostname);
             return Err(Kind::Unreachable.because(text));
         }
@@ -80,9 +83,16 @@ impl Create {
             cluster,
             agent: &agent.id,
         };
+        let confirmation = Confirmation::prepare(cluster, &agent.id, Type::Create).await?;
         let has_existed = creation.read().await?.volume.is_some();
         let found = creation.create().await?;
         creation.release(found.spare).await;
+
+        // The master also lists the volume of an interrupted run that the agent has not confirmed.
+        if !has_existed || confirmation.is_pending().await? {
+            let is_own = |one: &Reserved| one.is_volume(&self.volume, &self.role);
+            (confirmation.wait(|listed| listed.iter().any(is_own))).await?;
+        }
 
         let name = format!("Volume '{}' on {}", self.volume, agent.hostname);
         let size = found.volume.as_ref().map_or(0.0, megabytes);

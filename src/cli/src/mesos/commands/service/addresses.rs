@@ -26,7 +26,7 @@ pub struct Address<'a> {
 pub fn of_healthy<'a>(tasks: &[&'a Task], agents: &'a [Agent]) -> Vec<Address<'a>> {
     let connected: HashMap<_, _> = agents
         .iter()
-        .filter(|agent| !agent.pid.is_empty() && !agent.state.is_away())
+        .filter(|agent| !agent.pid.is_empty() && !agent.is_away())
         .map(|agent| (&agent.id, agent))
         .collect();
 

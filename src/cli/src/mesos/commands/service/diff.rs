@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use outcomes::update::STABLE_SECONDS;
 use serde::Serialize;
 
+use super::stored_image;
 use crate::mesos::cluster::Cluster;
 use crate::mesos::model::{Task, TaskState};
 use crate::mesos::output::table::Table;
@@ -132,7 +133,7 @@ impl Diff {
         let mut healthy_since = BTreeMap::new();
         loop {
             let asked = Instant::now();
-            let lists = Lists::read(&mut self.cluster).await?;
+            let lists = self.read().await?;
 
             let mut earlier = std::mem::take(&mut healthy_since);
             let mut lines = Vec::new();
@@ -162,6 +163,18 @@ impl Diff {
         }
     }
 
+    /// Outlasts a change of leader.
+    async fn read(&mut self) -> Result<Lists, Failure> {
+        loop {
+            let mut lists = Lists::read(&mut self.cluster).await?;
+            let agents = lists.agents.values_mut();
+            match self.cluster.master.mark_disconnected(agents).await {
+                Ok(()) => return Ok(lists),
+                Err(failure) => self.cluster.recover(failure).await?,
+            }
+        }
+    }
+
     fn readiness(&self, definition: &Definition, lists: &Lists) -> Readiness {
         let comparison = match self.compare(definition, lists) {
             Ok(comparison) => comparison,
@@ -184,6 +197,10 @@ impl Diff {
             active.partition(|task| !versions.is_old(&task.id) && serves(task, definition, lists));
         let wanted = definition.replicas();
         if ready.len() == wanted && others.is_empty() {
+            let mut pulling = ready.iter().filter(|_| definition.options.pull);
+            if let Some(cause) = pulling.find_map(|task| stored_image::obstacle(task)) {
+                return Readiness::Failed(cause);
+            }
             return Readiness::Healthy(ready.iter().map(|task| task.id.clone()).collect());
         }
         Readiness::Waiting(format!(
@@ -200,7 +217,7 @@ fn serves(task: &Task, definition: &Definition, lists: &Lists) -> bool {
 
     // The master reports the tasks of a disconnected agent as running.
     let is_placed = lists.agent(&task.slave_id).is_some_and(|agent| {
-        !agent.state.is_away()
+        !agent.is_away()
             && (!options.is_pinned() || options.hosts().contains(agent.hostname.as_str()))
     });
     task.state == TaskState::Running && is_healthy && is_placed

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use outcomes::update::{STABLE_SECONDS, STALLED_SECONDS};
+use outcomes::version::PULL_LABEL;
 use outcomes::{Condition, Observation, UpdateState};
 
-use super::Service;
+use super::{Service, stored_image};
 use crate::mesos::cluster::names::Prefix;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::output::{escaped, note};
@@ -20,7 +21,7 @@ const STALLED_AFTER: Duration = Duration::from_secs(STALLED_SECONDS);
 #[derive(Clone, Default)]
 struct Reading {
     is_subscribed: bool,
-    /// Also after the last old replica has gone: a replacement may run a stored image.
+    /// Also after the last old replica has gone.
     has_failed: bool,
     update: Option<UpdateState>,
     /// The IDs of the replicas, if none is missing and all are healthy.
@@ -168,7 +169,9 @@ pub async fn wait(
             (Verdict::Wait, Err(failure)) => failure.and("Waiting for it").to_string(),
             (verdict, found) => {
                 let (service, _) = found?;
-                return Ok((service.id.clone(), result(&verdict, &service)));
+                let result =
+                    result(&verdict, &service).and_then(|()| check_pulls(&service, &state));
+                return Ok((service.id, result));
             }
         };
         if line != printed {
@@ -198,7 +201,9 @@ pub async fn at_most<T>(
 
 async fn read(cluster: &Cluster) -> Result<(f64, Snapshot), Failure> {
     let time = cluster.master.leader_time().await?;
-    Ok((time, cluster.snapshot().await?))
+    let mut state = cluster.snapshot().await?;
+    cluster.master.mark_disconnected(&mut state.agents).await?;
+    Ok((time, state))
 }
 
 /// It accepts no prefix, which would name another service until the awaited one exists.
@@ -244,6 +249,29 @@ fn result(verdict: &Verdict, service: &Service) -> Result<(), Failure> {
         Verdict::Stalled | Verdict::Wait => Err(Kind::WaitExpired.because(format!(
             "Service {name} is not ready, and has made no progress for {STALLED_SECONDS} s"
         ))),
+    }
+}
+
+fn check_pulls(service: &Service, state: &Snapshot) -> Result<(), Failure> {
+    let id = &service.summary.framework_id;
+    let framework = state.frameworks.iter().find(|one| one.id == *id);
+    let mut labels = framework.into_iter().flat_map(|one| &one.labels);
+    if !labels.any(|label| label.pair().0 == PULL_LABEL) {
+        return Ok(());
+    }
+
+    let name = &service.summary.name;
+    let mut replicas = state.tasks.iter().filter(|task| {
+        task.framework_id == *id
+            && task.service == *name
+            && task.observation().condition() == Condition::Healthy
+    });
+    match replicas.find_map(stored_image::obstacle) {
+        Some(cause) => Err(Failure::new(format!(
+            "Service {} is not ready: {cause}",
+            escaped(name)
+        ))),
+        None => Ok(()),
     }
 }
 

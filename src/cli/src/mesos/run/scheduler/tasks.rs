@@ -106,7 +106,8 @@ impl Scheduler {
                 Reason::ContainerLaunchFailed | Reason::ExecutorRegistrationTimeout
             );
         let is_needed = match self.goal {
-            Goal::Once => true,
+            // Its exit status would not show that it ran an old build, although it has `--pull`.
+            Goal::Once => !self.options().pull,
             Goal::Replicas(wanted) => self.live().count() <= wanted,
             Goal::Stop => false,
         };

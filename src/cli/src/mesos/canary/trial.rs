@@ -2,21 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use cli::mesos::migrate::CanaryOptions;
 use client::model::{Agent, AgentState, TaskState};
 use serde_json::{Value, json};
 
+use super::Verdict::{self, Failing, NotTested, Undecided};
 use super::room::{NEEDS, has_room, is_full};
-use super::{NAME, Results};
-use crate::migrate::verify::finding::Verdict::{Failing, NotTested, Undecided};
-use crate::migrate::verify::finding::{Judgement, Object};
+use super::{CanaryOptions, Finding, Results};
 
 /// One agent that was broken all along must not count against the masters.
 const MOST_ATTEMPTS: usize = 3;
 /// Seconds for which an agent is refused: one that may have more to offer soon, and any other.
 const BRIEFLY: u32 = 1;
 const FOR_GOOD: u32 = 86400;
-/// Apache's agent reports only that the executor has ended, so the gate cannot be sure of that cause.
+/// Apache's agent reports only that the executor has ended, so that cause is not certain.
 const IF_ONLY_DOCKER: &str = ". If the agent has only the Docker containerizer, add --canary-docker \
     and --canary-image=IMAGE";
 
@@ -30,6 +28,26 @@ pub enum Goal {
     AnyAgent,
 }
 
+/// A verdict and its evidence.
+struct Judgement(Verdict, String);
+
+impl Verdict {
+    fn because(self, evidence: impl Into<String>) -> Judgement {
+        Judgement(self, evidence.into())
+    }
+}
+
+impl Judgement {
+    fn on(self, agent_id: String, hostname: String) -> Finding {
+        Finding {
+            verdict: self.0,
+            agent_id,
+            hostname,
+            evidence: self.1,
+        }
+    }
+}
+
 enum Stage {
     AwaitsOffer,
     NotOffered,
@@ -39,6 +57,7 @@ enum Stage {
 }
 
 pub struct Trial<'a> {
+    name: &'a str,
     options: &'a CanaryOptions,
     goal: Goal,
     /// With their host names, by ID.
@@ -50,7 +69,7 @@ fn text(value: &Value) -> &str {
 }
 
 /// `None` if it does not fit.
-fn task(options: &CanaryOptions, offer: &Value) -> Option<Value> {
+fn task(name: &str, options: &CanaryOptions, offer: &Value) -> Option<Value> {
     let take = |(name, needed): &(&str, f64)| {
         let fits =
             |one: &&Value| one["name"] == *name && one["scalar"]["value"].as_f64() >= Some(*needed);
@@ -60,26 +79,31 @@ fn task(options: &CanaryOptions, offer: &Value) -> Option<Value> {
     };
     let resources: Vec<_> = NEEDS.iter().map(take).collect::<Option<_>>()?;
     let mut task = json!({
-        "name": NAME, "task_id": { "value": format!("canary-{}", text(&offer["id"]["value"])) }, "agent_id": offer["agent_id"],
-        "resources": resources, "command": { "value": options.canary_command },
+        "name": name,
+        "task_id": { "value": format!("canary-{}", text(&offer["id"]["value"])) },
+        "agent_id": offer["agent_id"],
+        "resources": resources,
+        "command": { "value": options.canary_command },
     });
     if let Some(image) = &options.canary_image {
         task["container"] = if options.canary_docker {
             json!({ "type": "DOCKER", "docker": { "image": image } })
         } else {
-            json!({ "type": "MESOS", "mesos": { "image": { "type": "DOCKER", "docker": { "name": image } } } })
+            let image = json!({ "type": "DOCKER", "docker": { "name": image } });
+            json!({ "type": "MESOS", "mesos": { "image": image } })
         };
     }
     Some(task)
 }
 
 impl<'a> Trial<'a> {
-    pub fn new(options: &'a CanaryOptions, goal: Goal, agents: &[Agent]) -> Self {
+    pub fn new(name: &'a str, options: &'a CanaryOptions, goal: Goal, agents: &[Agent]) -> Self {
         let agents = agents.iter().map(|agent| {
             let stage = obstacle(options, agent).map_or(Stage::AwaitsOffer, Stage::Judged);
             (agent.id.clone(), (agent.hostname.clone(), stage))
         });
         Self {
+            name,
             options,
             goal,
             agents: agents.collect(),
@@ -129,7 +153,7 @@ impl<'a> Trial<'a> {
         let allowance = self.allowance();
         for offer in offers {
             let agent = self.agents.get_mut(text(&offer["agent_id"]["value"]));
-            let seconds = match (agent, task(self.options, offer)) {
+            let seconds = match (agent, task(self.name, self.options, offer)) {
                 (Some((_, stage @ Stage::AwaitsOffer)), Some(task))
                     if accepts.len() < allowance =>
                 {
@@ -234,9 +258,7 @@ impl<'a> Trial<'a> {
                 }
                 Stage::Judged(judgement) => judgement,
             };
-            results
-                .findings
-                .push(judgement.about(Object::Canary, NAME).on(&id, &hostname));
+            results.findings.push(judgement.on(id, hostname));
         }
         match self.goal {
             Goal::EachAgent => results,
@@ -254,8 +276,17 @@ fn about_masters(options: &CanaryOptions, mut results: Results) -> Results {
         let mut finding = gravest
             .filter(|finding| finding.verdict > NotTested)
             .unwrap_or_else(|| {
-                let text = if has_agents { format!("No active agent has room for role '{}'", options.canary_role) } else { "No agent is left to try: each is inactive, has not reregistered, or is listed separately".to_owned() };
-                NotTested.because(text).about(Object::Canary, NAME)
+                let text = if has_agents {
+                    format!(
+                        "No active agent has room for role '{}'",
+                        options.canary_role
+                    )
+                } else {
+                    "No agent is left to try: each is inactive, has not reregistered, or is listed \
+                     separately"
+                        .to_owned()
+                };
+                NotTested.because(text).on(String::new(), String::new())
             });
         finding
             .evidence
