@@ -310,6 +310,12 @@ async fn get(
     Ok((link, answer))
 }
 
+/// Browsers ignore a `filename*` that has any of these characters unescaped (RFC 8187).
+fn encode_file_name(name: &str) -> String {
+    let escape = |text: String, c: char| text.replace(c, &format!("%{:02X}", u32::from(c)));
+    "'()*\x7f".chars().fold(percent_encode(name), escape)
+}
+
 /// Streams the body at the caller's pace. `file` is the name of a download.
 fn relay(link: Link, mut answer: Answer, file: Option<&str>) -> Response {
     let (sender, mut response) = Response::stream("application/json", 2);
@@ -317,7 +323,7 @@ fn relay(link: Link, mut answer: Answer, file: Option<&str>) -> Response {
     response.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
     if answer.status != StatusCode::OK {
         response.set(header::CONTENT_TYPE, "text/plain; charset=utf-8");
-    } else if let Some(name) = file.map(percent_encode) {
+    } else if let Some(name) = file.map(encode_file_name) {
         response.set(header::CONTENT_TYPE, "application/octet-stream");
         response.set(
             header::CONTENT_DISPOSITION,
