@@ -90,6 +90,11 @@ class Browser:
         size = dict(width=width, height=height, deviceScaleFactor=1, mobile=False)
         self.call("POST", self.session + "/goog/cdp/execute", cmd="Emulation.setDeviceMetricsOverride", params=size)
 
+    def save_downloads(self, directory: pathlib.Path) -> None:
+        wanted = {"behavior": "allow", "downloadPath": str(directory)}
+        command = "Browser.setDownloadBehavior"
+        self.call("POST", self.session + "/goog/cdp/execute", cmd=command, params=wanted)
+
     def new_tab(self, close=False):
         """Goes on in a new tab; with `close`, the only one."""
         others = self.call("GET", self.session + "/window/handles") if close else []

@@ -1,7 +1,7 @@
 // What operators change, each by one request: the master authenticates and authorizes it like any other.
 import { call, postForm } from './api.js'
 import { taskStates } from './bars.js'
-import { agents, model } from './cluster.js'
+import { agents, awaitedAgents, model } from './cluster.js'
 import { reservations } from './columns.js'
 import { ask, field } from './dialog.js'
 import { h, note } from './dom.js'
@@ -23,8 +23,11 @@ export function list(noun, names) {
     names.length > LISTED && h('li', { class: 'quiet' }, `and ${names.length - LISTED} more`))]
 }
 
-function plan(tasks, reserved, frameworks = tasks.map((task) => task.framework_id)) {
+// The master does not know what the `absent` agents hold.
+function plan(tasks, reserved, absent, frameworks = tasks.map((task) => task.framework_id)) {
   return [
+    absent.length > 0 && h('p', { class: 'bad' }, 'These lists may lack the tasks and ',
+      `reservations of ${count(absent.length, 'unregistered agent')}.`),
     list('task', tasks.map((task) => task.id)),
     list('framework', [...new Set(frameworks)].map((id) => model().frameworks.get(id)?.name || id)),
     list('reservation', reserved.map((r) => [`${r.role} on ${r.host}: ${resources(r.amounts)}`, ...r.volumes].join(', volume '))),
@@ -33,14 +36,17 @@ function plan(tasks, reserved, frameworks = tasks.map((task) => task.framework_i
 }
 
 // What a change to these agents touches.
-export const agentPlan = (ids) => plan(activeTasks((task) => ids.includes(task.slave_id)), ids.flatMap((id) => reservations(agents().get(id) ?? {})))
+export const agentPlan = (ids) => plan(activeTasks((task) => ids.includes(task.slave_id)),
+  ids.flatMap((id) => reservations(agents().get(id) ?? {})),
+  ids.filter((id) => !agents().get(id)?.pid))
 
 const reservationsOf = (wanted) => [...agents().values()].flatMap(reservations).filter(({ role }) => wanted(role))
 
 function rolePlan(name) {
   const within = (role) => `${role}/`.startsWith(`${name}/`)
   const frameworks = read('roles').roles.filter((role) => within(role.name)).flatMap((role) => role.frameworks)
-  return plan(activeTasks((task) => within(task.role)), reservationsOf(within), frameworks)
+  return plan(activeTasks((task) => within(task.role)), reservationsOf(within),
+    [...awaitedAgents(model())], frameworks)
 }
 
 function outageWarnings(agent) {
@@ -75,7 +81,8 @@ export const markGone = agentAction('Mark gone', 'MARK_AGENT_GONE', 'It is shut 
 export const tearDown = (framework) => ask({
   verb: 'Tear down', subject: framework.name || framework.id,
   preview: () => [effect('Its tasks are killed, and it cannot subscribe again with this ID. The reservations of its roles stay.', true),
-    plan(activeTasks((task) => task.framework_id === framework.id), reservationsOf((role) => rolesOf(framework).includes(role)), [framework.id])],
+    plan(activeTasks((task) => task.framework_id === framework.id), reservationsOf((role) => rolesOf(framework).includes(role)),
+      [...awaitedAgents(model())], [framework.id])],
   change: () => call('TEARDOWN', { framework_id: { value: framework.id } }),
 })
 

@@ -1,5 +1,6 @@
 // Bars of task states and of allocation. Each has its numbers as text, and states differ in a symbol as well as in color.
 import { agents } from './cluster.js'
+import { contactOf } from './contact.js'
 import { h } from './dom.js'
 import { words } from './format.js'
 import { awaitsCheck } from './model.js'
@@ -14,15 +15,20 @@ const TROUBLE = new Set(['failed', 'lost', 'unreachable', 'unhealthy', 'unknown'
 
 export const isTrouble = (state) => TROUBLE.has(state)
 
-// Returns a function from a task to one of STATES. Dropped and gone tasks count as lost, and running ones on a disconnected agent as unknown.
+// Returns a function from a task to one of STATES. Dropped and gone tasks count as lost, and running ones on an agent out of contact as unknown.
 // A task is starting until its health check has a result.
 export function taskStates() {
   const known = attempt(agents).made
-  const isDisconnected = (agent) => agent?.active === false && !agent.deactivated && !agent.drain_info
+  const contacts = new Map() // of each agent once, because there are many more tasks
+  function isCutOff(agent) {
+    if (!agent?.pid) return false
+    if (!contacts.has(agent)) contacts.set(agent, contactOf(agent))
+    return contacts.get(agent) !== 'connected'
+  }
   return (task) => {
     const { state, statuses, slave_id: agent } = task
     if (state !== 'TASK_RUNNING') return SHOWN_AS.get(state) ?? 'lost'
-    if (isDisconnected(known?.get(agent))) return 'unknown'
+    if (isCutOff(known?.get(agent))) return 'unknown'
     if (awaitsCheck(task)) return 'starting'
     return statuses.at(-1)?.healthy === false ? 'unhealthy' : 'running'
   }

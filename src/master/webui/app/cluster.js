@@ -1,7 +1,7 @@
 // The cluster as pages see it: tasks and frameworks from the shared event stream or else by polling, and the agents.
 import { call, fromAgent, master, session } from './api.js'
 import { apply, fromEndpoint, fromState } from './model.js'
-import { attempt, need, outdate, Pending, read, redraw, want } from './sources.js'
+import { attempt, need, outdate, Pending, read, redraw, usesDataOf, want } from './sources.js'
 
 const FLAGS_PAUSE = 60000
 const FIRST_WORD = 5000 // ms for which the stream is waited for
@@ -12,7 +12,7 @@ const PREVIEW_LIFE = 60000 // ms for which the stream is waited for while there 
 
 let port, connected, streamed
 let preview // null if there is none; undefined until that is known
-let previewing
+let previewing, previewTime
 let subscribeFrom = Infinity
 let outdated = 0
 
@@ -24,7 +24,16 @@ export const flags = () => flagsSource().value?.flags ?? {}
 // Whether the operator API can be used without the browser asking for a password, which readers may not have.
 export const mayCall = () => session.accepted || flags().authenticate_http_readwrite === 'false' || flags().authenticate_http_readonly === 'true'
 
-export const isLive = () => Boolean(streamed)
+// When the stream's state was last read in full. Undefined without a stream.
+export const streamReadAt = () => streamed?.time
+
+// A leader that is still reading its registry returns empty lists, but refuses /removed-agents.
+async function readLists(path, ...names) {
+  const answer = await master(path)
+  if (names.some((name) => answer[name].length > 0)) return answer
+  await master('removed-agents').catch((error) => error.status === 503 && Promise.reject(error))
+  return master(path)
+}
 
 function hear({ data: { model, events } }) {
   const broke = streamed && model === null
@@ -41,6 +50,7 @@ function hear({ data: { model, events } }) {
 // The stream begins with a state that takes about three times as long to read as /frameworks, so a large cluster is first drawn from that.
 async function readPreview() {
   const read = async () => ((await master('metrics/snapshot'))['master/tasks_running'] >= LARGE ? fromEndpoint(await master('frameworks')) : null)
+  previewTime = Date.now()
   preview = await read().catch(() => null)
   subscribeFrom = preview ? Date.now() + PREVIEW_ALONE : 0
   redraw()
@@ -60,7 +70,13 @@ export function watch(renew = false) {
   port?.postMessage({ authorization: session.authorization, places, renew })
 }
 
-// { tasks, latest, frameworks }, as model.js has them.
+async function poll() {
+  if (mayCall()) return fromState(await call('GET_STATE'))
+  const awaited = attempt(awaitedAgents).made
+  return fromEndpoint(await readLists('frameworks', 'frameworks'), awaited)
+}
+
+// { tasks, latest, frameworks, awaited }, as model.js has them.
 export function model() {
   if (streamed) return streamed
   const { value, error, asked } = flagsSource()
@@ -71,17 +87,27 @@ export function model() {
     attempt(agents)
     throw new Pending()
   }
-  const poll = () => (mayCall() ? call('GET_STATE').then(fromState) : master('frameworks').then(fromEndpoint))
-  if (preview && (expected || want('model', poll).asked)) return preview
+  if (preview && (expected || want('model', poll).asked)) {
+    usesDataOf(previewTime)
+    return preview
+  }
   preview = null
   return need('model', poll)
 }
 
 // By id. Those that a new leader knows from its registry and still waits for are `recovered`, and have little more than a host name.
 export const agents = () => need('agents', async () => {
-  const { slaves, recovered_slaves: recovered } = await master('slaves')
+  const answer = await readLists('slaves', 'slaves', 'recovered_slaves')
+  const { slaves, recovered_slaves: recovered } = answer
   return new Map([...recovered.map((agent) => ({ ...agent, recovered: true })), ...slaves].map((agent) => [agent.id, agent]))
 })
+
+// The IDs of the agents that a new leader still waits for. Their tasks are in no list.
+// Tasks and agents are read at different times, so an agent counts if either reading has it.
+export function awaitedAgents(tasksModel = streamed) {
+  const recovered = [...agents().values()].filter((agent) => agent.recovered)
+  return new Set([...tasksModel?.awaited ?? [], ...recovered.map(({ id }) => id)])
+}
 
 export const metrics = () => need('metrics', async () => ({ ...await master('metrics/snapshot'), time: Date.now() / 1000 }))
 

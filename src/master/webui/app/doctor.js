@@ -11,8 +11,11 @@ const MOST_LINES = 50
 // Where the ID would say more than is known.
 const LABELS = new Map([['dead_agents', 'no contact'], ['service_updates_stuck', 'update stuck']])
 
-const doctor = () => want('doctor', () => master('doctor'), PAUSE)
+// With `since`, the report says whether ACLs restrict the reader.
+const doctor = () => want('doctor', () => master('doctor', { since: 0 }), PAUSE)
 export const findings = () => (doctor().error ? [] : doctor().value?.findings ?? [])
+
+export const isRestricted = () => Boolean(doctor().value?.history?.restricted)
 
 // The leader's release of Mesos in Rust, if it is known.
 export const release = () => doctor().value?.masters.find(({ state }) => state === 'leader')?.release
@@ -68,10 +71,12 @@ export const findingsAbout = (wanted) => h('div', { id: 'findings' }, findings()
 }))
 
 // A column with each row's findings. Objects and rows with the same key belong together, and a row may have several; `to` links to a row's page.
-export function findingColumn(objectKey, rowKey, to) {
+// A row shows only the findings that `applies` accepts.
+export function findingColumn(objectKey, rowKey, to, applies = () => true) {
   const byKey = new Map()
   for (const one of findings()) for (const key of (one.objects ?? []).map((object) => objectKey(object, one))) byKey.set(key, (byKey.get(key) ?? new Set()).add(one))
   const of = (row) => [...new Set([rowKey(row)].flat().flatMap((key) => [...byKey.get(key) ?? []]))]
+    .filter((one) => applies(row, one))
   const text = ({ id, severity }) => `${severity === 'critical' ? 'critical: ' : ''}${LABELS.get(id) ?? words(id)}`
   return { name: 'Findings', kind: 'findings', value: (row) => of(row).reduce((sum, { severity }) => sum + (severity === 'critical' ? 100 : 1), 0),
     also: (row) => of(row).map(text).join(' '), show: (row) => of(row).map((one) => h('span', { class: `tag ${one.severity}`, title: one.summary }, to(row, text(one)))) }

@@ -49,9 +49,14 @@ export function when(seconds) {
   return h('time', { datetime: exact, title: exact }, past >= 0 ? `${span(past)} ago` : `in ${span(-past)}`)
 }
 
+// Each unit with its length in seconds, and the number of them from which it is used.
+const UNITS = [['day', 86400, 3], ['hour', 3600, 1], ['minute', 60, 1]]
+
+// From a minute on, this has at least two significant digits.
 export function span(seconds) {
-  for (const [length, name] of [[86400, 'day'], [3600, 'hour'], [60, 'minute']]) {
-    if (seconds >= length) return count(Math.floor(seconds / length), name)
+  for (const [name, length, least] of UNITS) {
+    const amount = seconds / length
+    if (amount >= least) return count(Number(amount.toFixed(amount < 10 ? 1 : 0)), name)
   }
   return `${Math.floor(seconds)} s`
 }

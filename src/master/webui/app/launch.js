@@ -1,5 +1,6 @@
 // What the launch of a task is waiting for, and where it spent its time, as its agent tells.
 import { fromAgent, master } from './api.js'
+import { taskStates } from './bars.js'
 import { agents, mayCall, registeredAgent } from './cluster.js'
 import { facts, h, note } from './dom.js'
 import { health, span, state } from './format.js'
@@ -47,9 +48,17 @@ function phaseOf(task) {
 // By task, when this leader launched it, in ms by the browser's clock.
 const readLaunches = async () => new Map((await master('launching-tasks')).map((task) => [taskKey(task.framework_id, task.task_id), Date.now() - 1000 * task.age]))
 
+// A task whose agent is out of contact may have ended since its last status.
+export function knownState(task) {
+  const last = state(task.state, health(task.statuses.at(-1)))
+  if (taskStates()(task) !== 'unknown') return last
+  const title = `Its agent may be down. Last status: ${last.textContent}`
+  return h('span', { class: 'warning-text', title }, 'unknown, was running')
+}
+
 // The state of a task; during its launch also its age and phase.
 export function stateAndPhase(task) {
-  const shown = state(task.state, health(task.statuses.at(-1)))
+  const shown = knownState(task)
   if (task.state !== 'TASK_STAGING' && task.state !== 'TASK_STARTING') return shown
   const { description, age: onAgent } = phaseOf(task)
   const launched = want('launches', readLaunches).value?.get(taskKey(task.framework_id, task.id))

@@ -1,10 +1,12 @@
 // Which page is shown, and when it is drawn again. The addresses are those that frameworks and people have
 // linked to for years: #/agents/ID/frameworks/ID/executors/ID and so on, also with "slaves".
 import { AnotherLeads, call } from './api.js'
-import { flags, isLive, mayCall, watch } from './cluster.js'
+import { flags, mayCall, streamReadAt, watch } from './cluster.js'
+import { awaitedNotice } from './contact.js'
 import { drawDialog } from './dialog.js'
 import { earlierFindings, health } from './doctor.js'
 import { button, h, note, patch } from './dom.js'
+import { span } from './format.js'
 import { agent, agents } from './pages/agents.js'
 import { executor, sandboxOf } from './pages/executor.js'
 import { framework, frameworks } from './pages/frameworks.js'
@@ -18,7 +20,7 @@ import { sandbox } from './pages/sandbox.js'
 import { search, searchBox } from './pages/search.js'
 import { service, services } from './pages/services.js'
 import { task } from './pages/task.js'
-import { attempt, dropUnused, outdate } from './sources.js'
+import { attempt, dated, dropUnused, outdate, SLOW } from './sources.js'
 import { query } from './table.js'
 
 const ROUTES = [
@@ -49,6 +51,7 @@ const PAUSE_PER_WORK = 3
 
 const main = document.querySelector('main')
 let shownPlace, timer
+let shownTime // of the oldest data on the screen; undefined if there is none
 let [due, rested] = [Infinity, 0]
 
 function route(address) {
@@ -70,10 +73,21 @@ function say(problem) {
   else patch(place, problem?.message, problem?.status === 401 ? [' ', button('Sign in', outdate)] : problem && ' (trying again)')
 }
 
+// How current the page is.
+function mode(problem) {
+  const shown = (text, kind) => h('span', { id: 'mode', class: kind }, text)
+  const [age, healthAge] = [shownTime, streamReadAt()].map((time) => Date.now() - time)
+  if (age > SLOW) return shown(`data up to ${span(age / 1000)} old`, 'warning-text')
+  if (problem) return false
+  if (!streamReadAt()) return shown('polling')
+  // Changes of health have no events.
+  return shown(healthAge > SLOW ? `live, health ${span(healthAge / 1000)} old` : 'live', 'good')
+}
+
 function drawHeader(problem) {
   const signIn = () => call('GET_HEALTH').then(outdate, outdate)
   patch(document.getElementById('cluster'), h('bdi', {}, flags().cluster ?? location.host),
-    !problem && h('span', { id: 'mode', class: isLive() && 'good' }, isLive() ? 'live' : 'polling'), !problem && !mayCall() && button('Sign in', signIn))
+    mode(problem), !problem && !mayCall() && button('Sign in', signIn))
   const place = location.hash.replace(/^#\/frameworks\/[^/?]*(?=\/services\/)/, '#')
   for (const link of document.querySelectorAll('header nav a')) link.ariaCurrent = place.startsWith(link.getAttribute('href')) ? 'page' : null
 }
@@ -89,17 +103,23 @@ function draw() {
     document.querySelector('dialog')?.close()
     if (shownPlace && !isSearching) main.focus({ preventScroll: true })
     shownPlace = place
+    shownTime = undefined
   }
   attempt(watch)
-  const { made, problem } = attempt(() => page(parameters))
+  const { made, problem } = attempt(() => dated(() => {
+    const { title, body } = page(parameters)
+    return { title, body: [awaitedNotice(), page === home && health(), body] }
+  }))
   if (made) {
     document.title = `${made.title} - Mesos`
-    patch(main, h('h1', {}, made.title), page === home && health(), made.body)
+    patch(main, h('h1', {}, made.title), made.body)
+    shownTime = made.time
   } else if (problem instanceof AnotherLeads || problem?.status === 503) {
     patch(main, h('h1', {}, 'Masters'), health())
+    shownTime = undefined
   }
   say(problem)
-  main.classList.toggle('stale', Boolean(problem && made))
+  main.classList.toggle('stale', Boolean(problem && shownTime))
   drawHeader(problem)
   drawDialog()
   dropUnused()

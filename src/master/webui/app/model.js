@@ -25,11 +25,16 @@ function amounts(resources = []) {
   return Object.fromEntries(sums)
 }
 
+const volumes = (resources = []) => resources.filter(({ disk }) => disk?.persistence)
+  .map(({ disk, scalar }) => (
+    { id: disk.persistence.id, path: disk.volume?.container_path, size: scalar.value }))
+
 const status = ({ state, timestamp, reason, message, source, healthy }) => ({ state, timestamp, reason, message, source, healthy })
 
 const task = (t) => ({
   id: t.task_id.value, name: t.name, framework_id: t.framework_id.value, executor_id: t.executor_id?.value, slave_id: t.agent_id.value,
   state: t.state, resources: amounts(t.resources), role: t.resources?.[0]?.allocation_info?.role, user: t.user, labels: t.labels?.labels,
+  volumes: volumes(t.resources), // not in /frameworks
   health_check: t.health_check && {}, // only its presence matters here
   statuses: (t.statuses ?? []).map(status),
 })
@@ -41,24 +46,47 @@ const framework = ({ framework_info: info, ...f }) => ({
 })
 
 // Frameworks may use the id of an ended task again: `tasks` has every run, `latest` the last one of each id.
-const model = (frameworks, tasks) => ({
+// `awaited` has the IDs of the agents whose tasks a new leader did not know yet.
+const model = (frameworks, tasks, awaited = []) => ({
+  awaited: new Set(awaited),
   frameworks: new Map(frameworks.map((f) => [f.id, f])), tasks, latest: new Map(tasks.map((t) => [taskKey(t.framework_id, t.id), t])),
 })
 const allTasks = (of) => [of.completed_tasks, of.unreachable_tasks, of.tasks].flatMap((list) => list ?? [])
 const allFrameworks = (of) => [of.completed_frameworks, of.frameworks].flatMap((list) => list ?? [])
 
-export const fromState = (state) => model(allFrameworks(state.get_frameworks ?? {}).map(framework), allTasks(state.get_tasks ?? {}).map(task))
-export const fromEndpoint = (answer) => model(allFrameworks(answer), allFrameworks(answer).flatMap(allTasks))
+// A task group's volumes belong to its executor.
+function addExecutorVolumes(tasks, executors = []) {
+  const byExecutor = new Map(executors.map(({ agent_id: agent, executor_info: info }) => [
+    `${agent.value}/${info.framework_id?.value}/${info.executor_id.value}`,
+    volumes(info.resources).map((volume) => ({ ...volume, isOfExecutor: true })),
+  ]))
+  for (const one of tasks.filter((t) => t.executor_id && isActive(t))) {
+    const key = `${one.slave_id}/${one.framework_id}/${one.executor_id}`
+    one.volumes.push(...byExecutor.get(key) ?? [])
+  }
+}
+
+export function fromState(state) {
+  const tasks = allTasks(state.get_tasks ?? {}).map(task)
+  addExecutorVolumes(tasks, state.get_executors?.executors)
+  const awaited = state.get_agents?.recovered_agents?.map(({ id }) => id.value)
+  return model(allFrameworks(state.get_frameworks ?? {}).map(framework), tasks, awaited)
+}
+
+export const fromEndpoint = (answer, awaited) => (
+  model(allFrameworks(answer), allFrameworks(answer).flatMap(allTasks), awaited))
 
 // Changes a model by an event; `again` for one that its state may hold already.
-export function apply({ frameworks, tasks, latest }, event, again = false) {
+export function apply({ frameworks, tasks, latest, awaited }, event, again = false) {
   const body = event[event.type.toLowerCase()]
   if (event.type === 'TASK_ADDED') {
     const added = task(body.task)
     const key = taskKey(added.framework_id, added.id)
     const known = latest.get(key)
     if (known && again) return
-    if (known && isActive(known)) Object.assign(known, added)
+    // A new launch has no status. A task that has one is back with its agent.
+    const isBack = added.statuses.length > 0 && known?.slave_id === added.slave_id
+    if (isBack || (known && isActive(known))) Object.assign(known, added)
     else tasks.push(latest.set(key, added).get(key))
   } else if (event.type === 'TASK_UPDATED') {
     const known = latest.get(taskKey(body.framework_id.value, body.status.task_id.value))
@@ -69,6 +97,8 @@ export function apply({ frameworks, tasks, latest }, event, again = false) {
     known.state = body.state
   } else if (event.type === 'FRAMEWORK_ADDED' || event.type === 'FRAMEWORK_UPDATED') {
     frameworks.set(body.framework.framework_info.id.value, framework(body.framework))
+  } else if (event.type === 'AGENT_ADDED') {
+    awaited.delete(body.agent.agent_info.id.value)
   } else if (event.type === 'FRAMEWORK_REMOVED') {
     const known = frameworks.get(body.framework_info.id.value)
     if (known) known.unregistered_time ||= Date.now() / 1000

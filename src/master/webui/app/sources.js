@@ -7,7 +7,7 @@ import { h, note } from './dom.js'
 const SHORTEST_PAUSE = 3000
 const PAUSE_PER_WORK = 10
 const LONGEST_PAUSE = 60000
-const SLOW = 10000 // ms until people are told that an answer is late
+export const SLOW = 10000 // ms until people are told that an answer is late or old
 const UNUSED = 30000 // ms until an answer that no page wants is dropped
 
 // Thrown by a page that waits for its first answer.
@@ -16,6 +16,7 @@ export class Pending extends Error {}
 const sources = new Map()
 let problems = []
 let changes = 0
+let oldest = Infinity
 
 export const redraw = () => dispatchEvent(new Event('redraw'))
 
@@ -25,12 +26,25 @@ export function outdate() {
   redraw()
 }
 
+// The page that is being drawn shows data of this time.
+export function usesDataOf(time) {
+  oldest = Math.min(oldest, time)
+}
+
+// The object that `draw` returns, with the `time` of the oldest data that it used.
+export function dated(draw) {
+  oldest = Date.now()
+  return { ...draw(), time: oldest }
+}
+
 // The latest { value, error } of `ask`, which gets the value before. A value outlives later errors.
 export function want(key, ask, pause = SHORTEST_PAUSE) {
-  if (!sources.has(key)) sources.set(key, { due: 0 })
+  if (!sources.has(key)) sources.set(key, { due: 0, took: 0 })
   const source = sources.get(key)
   source.used = Date.now()
   if (!source.asked && (source.due <= Date.now() || source.changes !== changes)) renew(source, ask, pause)
+  // What is read this rarely, such as the flags, is no state of the cluster.
+  if (source.time && pause < LONGEST_PAUSE) usesDataOf(source.time)
   return source
 }
 
@@ -39,7 +53,11 @@ async function renew(source, ask, pause) {
   try {
     source.value = await ask(source.value)
     source.error = undefined
-    source.due = Date.now() + Math.max(pause, Math.min(LONGEST_PAUSE, PAUSE_PER_WORK * (Date.now() - source.asked)))
+    source.time = source.asked
+    // One slow answer is no sign of a large cluster, so the faster of the last two counts.
+    const took = Date.now() - source.asked
+    const rest = Math.min(LONGEST_PAUSE, PAUSE_PER_WORK * Math.min(took, source.took))
+    Object.assign(source, { took, due: Date.now() + Math.max(pause, rest) })
   } catch (error) {
     source.error = error
     // Who has closed the browser's question for a password is not asked over and over.

@@ -11,7 +11,7 @@ const SILENCE = 45000 // ms without a heartbeat until the stream counts as broke
 const UNWATCHED = 120000 // ms without a visible tab until the place is given back
 // Changes of health and the forgetting of old tasks have no events, so the state is read again now and then.
 const RENEWAL = 30000
-const EARLY_RENEWAL = 3000 // while a task waits for the first result of its health check
+const EARLY_RENEWAL = 3000 // while such a change is likely
 const PAUSE_PER_WORK = 100
 
 const tabs = new Set()
@@ -19,6 +19,8 @@ let model // undefined until the first attempt has ended
 let untold = []
 let meanwhile = null // the events since a renewal began
 let [watched, nextAttempt, nextRenewal, nextEarlyRenewal] = [0, 0, 0, 0]
+let lastPause = 0
+let hasAgentJoined = false // since the last reading began
 
 const tell = (message) => tabs.forEach((tab) => tab.postMessage(message))
 
@@ -28,16 +30,23 @@ function tellEvents() {
 }
 
 function postponeRenewal(shortestPause) {
-  nextRenewal = Date.now() + Math.max(RENEWAL, shortestPause)
+  // One slow answer is no sign of a large cluster, so the faster of the last two counts.
+  nextRenewal = Date.now() + Math.max(RENEWAL, Math.min(shortestPause, lastPause))
+  lastPause = shortestPause
   nextEarlyRenewal = Date.now() + Math.max(EARLY_RENEWAL, shortestPause)
 }
 
+// No event has a task's first health result, the ended tasks of a returning agent, or the end of
+// the master's wait for an agent.
+const expectsChange = () => (
+  hasAgentJoined || model.awaited.size > 0 || model.tasks.some(awaitsCheck))
+
 const isRenewalDue = () => watched >= nextRenewal
-  || (watched >= nextEarlyRenewal && model.tasks.some(awaitsCheck))
+  || (watched >= nextEarlyRenewal && expectsChange())
 
 function replace(next, began = Date.now()) {
   tellEvents()
-  model = next
+  model = next && { ...next, time: began }
   postponeRenewal(PAUSE_PER_WORK * (Date.now() - began))
   tell({ model })
 }
@@ -77,6 +86,7 @@ async function follow(places) {
       if (event.type === 'SUBSCRIBED') replace(fromState(event.subscribed.get_state), began)
       else if (event.type !== 'HEARTBEAT') {
         apply(model, event)
+        hasAgentJoined ||= event.type === 'AGENT_ADDED'
         meanwhile?.push(event)
         if (untold.push(event) === 1) setTimeout(tellEvents, GATHER)
       }
@@ -97,6 +107,7 @@ async function subscribe(places) {
 async function renew() {
   const [before, began] = [model, Date.now()]
   meanwhile = []
+  hasAgentJoined = false
   const next = await call('GET_STATE').then(fromState, () => null)
   if (next && model === before) {
     meanwhile.forEach((event) => apply(next, event, true))

@@ -4,6 +4,7 @@ import { downloadAddress } from '../api.js'
 import { shareBar } from '../bars.js'
 import { agents as known, executors, model, readAgent, unreachableAgents } from '../cluster.js'
 import { frameworkColumn, reservations, taskTable } from '../columns.js'
+import { contactOf } from '../contact.js'
 import { findingColumn, findingsAbout, findingsNote } from '../doctor.js'
 import { button, cards, facts, h, link, note, section, tools } from '../dom.js'
 import { bytes, count, cpus, megabytes, resources, short, span, tally, use, when } from '../format.js'
@@ -19,7 +20,10 @@ export const attributes = (agent) => Object.entries(agent.attributes ?? {}).map(
 export function life(agent) {
   if (agent.recovered) return 'not reregistered'
   if (agent.unreachable) return 'unreachable'
-  return agent.drain_info ? agent.drain_info.state.toLowerCase() : agent.deactivated ? 'deactivated' : agent.active ? 'active' : 'disconnected'
+  const order = agent.drain_info?.state.toLowerCase() ?? (agent.deactivated && 'deactivated')
+  const contact = contactOf(agent)
+  if (contact === 'connected') return order || 'active'
+  return order ? `${order}, ${contact}` : contact
 }
 
 const shownLife = (agent) => h('span', { class: life(agent) === 'active' ? 'good' : 'bad' }, life(agent))
@@ -30,13 +34,19 @@ export const everyAgent = () => [...known().values(),
 export function agents() {
   const all = everyAgent()
   const running = attempt(() => tally(model().tasks.filter(isActive), (task) => task.slave_id)).made
+  const taskCount = (agent) => {
+    const number = running?.get(agent.id) ?? 0
+    if (running && (agent.pid || number > 0)) return number
+    // A master knows no tasks of an agent that has not registered with it.
+    return h('span', { class: 'quiet' }, running ? 'unknown' : '…')
+  }
   const allocated = (name, kind, text) => ({
     name, kind: 'share', value: (a) => share(a, kind), show: (a) => a.resources?.[kind] > 0 && shareBar(`${name} allocated`, share(a, kind), text(a.resources[kind])) })
   const columns = [
     { name: 'Host', kind: 'name', value: (a) => a.hostname, also: (a) => `${a.id} ${a.pid ?? ''}`, show: (a) => link(['agents', a.id], a.hostname ?? short(a.id)) },
     { name: 'State', value: life, show: shownLife },
     findingColumn((object) => object.kind === 'agent' && object.id, (a) => a.id, (a, name) => link(['agents', a.id], name)),
-    { name: 'Tasks', kind: 'number', value: (a) => running?.get(a.id) ?? 0, show: (a) => (running ? running.get(a.id) ?? 0 : h('span', { class: 'quiet' }, '…')) },
+    { name: 'Tasks', kind: 'number', value: (a) => running?.get(a.id) ?? 0, show: taskCount },
     allocated('CPUs', 'cpus', cpus), allocated('Memory', 'mem', megabytes), allocated('Disk', 'disk', megabytes),
     ...all.some((a) => a.resources?.gpus) ? [allocated('GPUs', 'gpus', cpus)] : [],
     { name: 'Version', value: (a) => a.version },
@@ -95,7 +105,9 @@ function about(agent, left) {
 export function agent({ agent: id, framework }) {
   const found = known().get(id) ?? everyAgent().find((one) => one.id === id)
   const tasks = model().tasks.filter((task) => task.slave_id === id)
-  const shownTasks = section('Tasks', taskTable(tasks.filter((task) => !framework || task.framework_id === framework), 'Agent'))
+  const isUnknown = found && !found.pid && tasks.length === 0
+  const shownTasks = section('Tasks', isUnknown ? note('Unknown until the agent reregisters.')
+    : taskTable(tasks.filter((task) => !framework || task.framework_id === framework), 'Agent'))
   const findings = findingsAbout((object) => (object.kind === 'agent' ? object.id : object.agent_id) === id)
   if (!found) return { title: `Agent ${id}`, body: [findings, note('No such agent is registered.'), shownTasks] }
   const active = tasks.filter(isActive)

@@ -1,9 +1,10 @@
 // The cluster at a glance: who leads, how much is allocated, and every task.
-import { agents, flags, metrics, model } from '../cluster.js'
+import { taskStates } from '../bars.js'
+import { flags, metrics, model } from '../cluster.js'
 import { taskTable } from '../columns.js'
 import { release } from '../doctor.js'
 import { cards, facts, h, link, section } from '../dom.js'
-import { count, cpus, megabytes, span, tally, words } from '../format.js'
+import { cpus, megabytes, span, tally, words } from '../format.js'
 import { attempt, part, read } from '../sources.js'
 import { chart } from '../usage.js'
 import { everyAgent, life as agentLife } from './agents.js'
@@ -22,20 +23,25 @@ function states(all, stateOf, to) {
   return all.length ? [...tally(all, stateOf)].sort().map(([state, number], i) => [i > 0 && ', ', h('span', { class: 'count' }, to(`${number} ${words(state)}`, state))]) : 'none'
 }
 
+function taskCounts(tasks) {
+  const stateOf = taskStates()
+  const view = (state) => ({ [state === 'unknown' ? 'tasks.state' : 'tasks.filter']: state })
+  return states(tasks, (task) => (stateOf(task) === 'unknown' ? 'unknown' : task.state),
+    (text, state) => link([], text, view(state)))
+}
+
 export function home() {
   const [version, now] = [attempt(() => read('version')).made, attempt(metrics).made]
-  const expected = [...agents().values()].filter((agent) => agent.recovered).length
   const { tasks, frameworks } = model()
   const ended = now && ['finished', 'killed', 'failed', 'lost'].map((state) => `${now[`master/tasks_${state}`]} ${state}`).join(', ')
   return { title: 'Cluster', body: [
-    h('p', { class: 'notice', hidden: !expected }, `This master waits for ${count(expected, 'agent')} in its registry to reregister. Their tasks and resources appear when they do.`),
     h('div', {}, servicesInTrouble()),
     h('div', {}, mapExcerpt()),
     cards(
       section('Now', facts([
         ['Agents', states(everyAgent(), agentLife, (text, state) => link(['agents'], text, { 'agents.filter': state }))],
         ['Frameworks', states([...frameworks.values()], frameworkLife, (text) => link(['frameworks'], text))],
-        ['Tasks', states(tasks, (task) => task.state, (text, state) => link([], text, { 'tasks.filter': state }))],
+        ['Tasks', taskCounts(tasks)],
         ['Offers', now && link(['offers'], now['master/outstanding_offers'])]])),
       section('Allocated', part(charts)),
       section('Master', facts([

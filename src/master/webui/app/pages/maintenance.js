@@ -4,7 +4,7 @@ import { call, callWithHeaders, isFiltered } from '../api.js'
 import { agents, mayCall } from '../cluster.js'
 import { ask, field } from '../dialog.js'
 import { button, note, tools } from '../dom.js'
-import { span, when, words } from '../format.js'
+import { moment, span, when, words } from '../format.js'
 import { seconds } from '../model.js'
 import { read } from '../sources.js'
 import { table } from '../table.js'
@@ -12,7 +12,13 @@ import { table } from '../table.js'
 const machine = ({ hostname, ip }) => [hostname?.toLowerCase(), ip].filter(Boolean).join(' ')
 const machineOf = (agent) => ({ hostname: agent.hostname, ip: agent.pid.match(/@(.*):/)?.[1] })
 const registered = () => [...agents().values()].filter((agent) => !agent.recovered)
-const plan = (ids) => agentPlan(registered().filter((agent) => ids.map(machine).includes(machine(machineOf(agent)))).map((agent) => agent.id))
+
+// The master knows only the host name of an agent that has not reregistered.
+const isOn = (agent, id) => (agent.recovered
+  ? agent.hostname.toLowerCase() === id.hostname?.toLowerCase()
+  : machine(machineOf(agent)) === machine(id))
+const plan = (ids) => agentPlan([...agents().values()]
+  .filter((agent) => ids.some((id) => isOn(agent, id))).map((agent) => agent.id))
 
 const MAX_ATTEMPTS = 20
 const MAX_PAUSE = 500 // ms
@@ -85,10 +91,13 @@ const actions = ({ id, down }) => tools(down
   : [action('Take down', id, () => call('START_MAINTENANCE', { machines: [id] }), 'Its agents are shut down and their tasks are killed.', true),
     action('Unschedule', id, () => reschedule([id]), 'It is removed from the schedule. Its tasks keep running.')])
 
+const startOf = ({ start }) => seconds(start) > 0
+  && [moment(seconds(start)), ' (', when(seconds(start)), ')']
+
 const columns = [
   { name: 'Machine', kind: 'name', value: (row) => machine(row.id) },
   { name: 'State', value: (row) => (row.down ? 'down' : 'draining') },
-  { name: 'From', value: (row) => seconds(row.start), show: (row) => when(seconds(row.start)) },
+  { name: 'From', value: (row) => seconds(row.start), show: startOf },
   { name: 'Duration', value: (row) => (row.duration ? seconds(row.duration) : Number.MAX_VALUE), show: (row) => (row.duration ? span(seconds(row.duration)) : 'unlimited') },
   { name: 'Framework replies', kind: 'text', value: (row) => row.answers.map(({ status }) => words(status)).join(', ') },
   { name: 'Actions', show: actions },

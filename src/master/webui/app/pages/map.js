@@ -96,7 +96,8 @@ function block({ tasks, color, share }, view) {
 function summary({ agent, tasks, troubled }, view) {
   const total = agent.resources?.[view.resource]
   const share = total > 0 && `${Math.round(100 * sizeOf(tasks, view) / total)} % of ${view.text(total)}`
-  return [life(agent) !== 'active' && life(agent), count(tasks.length, 'task'), troubled > 0 && `${troubled} in trouble`, share].filter(Boolean).join(', ')
+  const held = agent.pid || tasks.length > 0 ? count(tasks.length, 'task') : 'tasks unknown'
+  return [life(agent) !== 'active' && life(agent), held, troubled > 0 && `${troubled} in trouble`, share].filter(Boolean).join(', ')
 }
 
 function tile(machine, view) {

@@ -9,6 +9,9 @@ import { table } from '../table.js'
 
 const TAIL = 50000 // bytes shown at first, and read at a time
 const KEPT = 1000000 // characters on the page, at most
+const REPLACEMENT = '\ufffd'
+const LONGEST_INCOMPLETE = 3 // bytes of a character in UTF-8
+const CUT_CHARACTER = /^(?:\ufffd{1,3}|[\udc00-\udfff])/
 const SANDBOX = /^(.*?\/frameworks\/([^/]+)\/executors\/([^/]+)\/runs\/[^/]+)(.*)$/s
 
 const download = (id, path) => h('a', { href: downloadAddress(registeredAgent(id), path) }, 'Download')
@@ -44,6 +47,15 @@ function directory(id, path) {
   ], need(`directory ${id} ${path}`, () => fromAgent(agent, 'files/browse', { path })), { empty: 'The directory is empty' })
 }
 
+// The number of bytes of the damaged or incomplete character that ends at `end`. All bytes of an
+// incomplete character arrive as one replacement character.
+async function lastCharacterLength(read, end, most) {
+  for (let length = Math.min(LONGEST_INCOMPLETE, most); length > 1; length--) {
+    if ((await read({ offset: end - length, length })).data === REPLACEMENT) return length
+  }
+  return 1
+}
+
 // The last `first` bytes of a file, and all that is added.
 export function followed(id, path, first) {
   const agent = registeredAgent(id)
@@ -56,12 +68,15 @@ export function followed(id, path, first) {
     while (offset < end) {
       const length = Math.min(TAIL, end - offset)
       const { data } = await read({ offset, length })
-      // A character that was cut in two is read again.
-      const split = offset + length < end && data.length > 1 && data.indexOf('\ufffd') === data.length - 1
-      text += split ? data.slice(0, -1) : data
-      offset += split ? new TextEncoder().encode(data.slice(0, -1)).length : length
+      const next = offset + length
+      // A character that was cut in two is read again, with its rest.
+      const isSplit = data.endsWith(REPLACEMENT)
+      text += isSplit ? data.slice(0, -1) : data
+      offset = isSplit ? next - await lastCharacterLength(read, next, length) : next
+      if (next === end) break
     }
-    return text.length > KEPT ? { offset, text: text.slice(-KEPT / 2), cut: true } : { offset, text, cut }
+    if (text.length > KEPT) [text, cut] = [text.slice(-KEPT / 2), true]
+    return { offset, text: cut ? text.replace(CUT_CHARACTER, '') : text, cut }
   })
 }
 

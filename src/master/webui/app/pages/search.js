@@ -2,13 +2,15 @@
 import { model } from '../cluster.js'
 import { agentLink, frameworkLink, reservations, taskLink } from '../columns.js'
 import { h, href, link, note, section } from '../dom.js'
-import { count, health, short, state } from '../format.js'
+import { count, health, short } from '../format.js'
+import { knownState } from '../launch.js'
 import { isActive, taskKey } from '../model.js'
 import { isJob } from '../declared.js'
 import { serviceOf } from '../service.js'
 import { attempt, read, redraw } from '../sources.js'
 import { attributes, everyAgent, life as agentLife } from './agents.js'
 import { life as frameworkLife } from './frameworks.js'
+import { declaredServices } from './services.js'
 
 const SHOWN = 20
 
@@ -31,14 +33,18 @@ searchBox.addEventListener('keydown', ({ key }) => {
   location.hash = best.link(best.found[0]).hash
 })
 
+const hasEnded = ({ framework }) => model().frameworks.get(framework)?.unregistered_time > 0
+
 function services(tasks) {
-  const byKey = new Map()
+  // A declared service may never have launched a task.
+  const byKey = new Map([...declaredServices()].map(([key, { service, framework }]) => (
+    [key, { name: service, framework, active: 0 }])))
   for (const task of tasks) {
     const key = taskKey(task.framework_id, serviceOf(task))
     if (!byKey.has(key)) byKey.set(key, { name: serviceOf(task), framework: task.framework_id, active: 0 })
     byKey.get(key).active += isActive(task)
   }
-  return [...byKey.values()].sort((a, b) => b.active - a.active)
+  return [...byKey.values()].sort((a, b) => b.active - a.active || hasEnded(a) - hasEnded(b))
 }
 
 // For each kind: its items, their `names` and `more` text to search, and the link and details of a result.
@@ -51,7 +57,8 @@ function kinds() {
     { title: 'Services', items: services(tasks.filter((task) => !isJob(task))),
       names: ({ name }) => [name],
       link: ({ name, framework }) => link(['frameworks', framework, 'services', name], name),
-      details: ({ active, framework }) => [`${count(active, 'active task')} of `, frameworkLink(framework)] },
+      details: (one) => [hasEnded(one) ? 'ended service' : count(one.active, 'active task'), ' of ',
+        frameworkLink(one.framework)] },
     { title: 'Agents', items: agents, names: ({ hostname, id }) => [hostname, hostname?.split('.')[0], id],
       more: (agent) => [agent.pid?.split('@')[1], agentLife(agent), attributes(agent).replaceAll(': ', ':')],
       link: ({ hostname, id }) => link(['agents', id], hostname ?? short(id)), details: (agent) => [agentLife(agent), attributes(agent)].filter(Boolean).join(', ') },
@@ -63,7 +70,7 @@ function kinds() {
       link: ({ id, agent }) => link(['agents', agent], id), details: ({ role, agent }) => [`of ${role} on `, agentLink(agent)] },
     { title: 'Tasks', items: [...tasks.filter((task) => !isActive(task)), ...tasks.filter(isActive)].reverse(), names: ({ id, name }) => [id, name],
       more: (task) => [task.state.slice('TASK_'.length), health(last(task)), last(task)?.message, task.labels?.map(({ key, value }) => `${key}=${value ?? ''}`)],
-      link: taskLink, details: (task) => [state(task.state, health(last(task))), ' on ', agentLink(task.slave_id)] },
+      link: taskLink, details: (task) => [knownState(task), ' on ', agentLink(task.slave_id)] },
   ]
 }
 

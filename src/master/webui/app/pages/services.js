@@ -1,9 +1,11 @@
 // Tasks grouped by framework and service, those in trouble first; and one service with its replicas.
 import { isTrouble, stateBar, taskStates } from '../bars.js'
-import { agents, model } from '../cluster.js'
+import { agents, awaitedAgents, model } from '../cluster.js'
 import { frameworkColumn, frameworkLink, taskTable } from '../columns.js'
 import { frameworkCounts, isJob, serviceCount, taskCount } from '../declared.js'
-import { findingColumn, findings, findingsAbout, findingsNote, updateOf } from '../doctor.js'
+import {
+  findingColumn, findings, findingsAbout, findingsNote, isRestricted, updateOf,
+} from '../doctor.js'
 import { facts, h, link, note, section } from '../dom.js'
 import { tally, when } from '../format.js'
 import { changedAt, hasFailed, isActive, isLive, taskKey } from '../model.js'
@@ -11,6 +13,7 @@ import { carried, controls, selected, selection } from '../selection.js'
 import { serviceOf } from '../service.js'
 import { attempt } from '../sources.js'
 import { table } from '../table.js'
+import { volumeList } from '../volumes.js'
 
 // The default order: by the share of tasks in trouble, then of those that have not started.
 const CHANGING = new Set(['staging', 'starting', 'killing'])
@@ -19,7 +22,8 @@ const weight = (state) => (isTrouble(state) ? 1 : CHANGING.has(state) ? 1e-6 : 0
 const serviceKey = (task) => taskKey(task.framework_id, serviceOf(task))
 const replicas = () => model().tasks.filter((task) => !isJob(task))
 
-function urgency({ states, size, missing, comesFirst }) {
+function urgency({ states, size, missing, comesFirst, ended }) {
+  if (ended) return -1
   const troubled = [...states].reduce((sum, [state, number]) => sum + weight(state) * number, 0)
   return (comesFirst ? 2 : 0) + (troubled + missing) / (size + missing || 1)
 }
@@ -30,14 +34,37 @@ const ofFinding = ({ kind, framework_id: framework, id, service }, finding) => (
   service ? taskKey(framework, service) : (kind === 'framework' || CONTACT.has(finding.id)) && `${kind} ${id}`)
 const findingKeys = ({ key, framework, agents }) => [key, `framework ${framework}`, ...[...agents].map((id) => `agent ${id}`)]
 
+// Doctor warns of replicas that it cannot find, although they may run on an awaited agent.
+const applies = ({ isCountUnknown, states }, { id }) => (
+  id !== 'services_unhealthy' || !isCountUnknown || states.has('unhealthy'))
+
+// When the service's framework was removed, if it was.
+const endOf = (framework) => model().frameworks.get(framework)?.unregistered_time
+const endNote = ({ ended }) => ended > 0 && h('div', { class: 'quiet' }, 'ended ', when(ended))
 const isUnmanaged = (framework) => model().frameworks.get(framework)?.connected === false
 const schedulerNote = (group) => group.active > 0 && isUnmanaged(group.framework) && h('div', { class: 'bad' }, 'scheduler disconnected')
-// The framework's page explains what blocks its offers.
-const shortageNote = ({ missing, framework }) => missing > 0
-  && h('div', {}, `${missing} not launched`, ' (', link(['frameworks', framework], 'why?'), ')')
+
+function shortageNote({ missing, framework, isCountUnknown }) {
+  if (isCountUnknown) return h('div', {}, 'waiting for agents')
+  const cause = isRestricted() ? 'not launched or hidden by ACLs' : 'not launched'
+  // The framework's page explains what blocks its offers.
+  const why = link(['frameworks', framework], 'why?')
+  return missing > 0 && h('div', {}, `${missing} ${cause} (`, why, ')')
+}
+
 const readyCount = ({ states }) => states.get('running') ?? 0
-const readyText = (group) => (
-  group.wanted >= 0 ? `${readyCount(group)} of ${group.wanted}` : readyCount(group))
+
+function readyText(group) {
+  if (group.isCountUnknown) return 'unknown'
+  return group.wanted >= 0 ? `${readyCount(group)} of ${group.wanted}` : readyCount(group)
+}
+
+// The volumes of the active replicas, or else those of the last one.
+function volumes(tasks) {
+  const active = tasks.filter(isActive)
+  const last = () => tasks.toSorted((a, b) => changedAt(a) - changedAt(b)).slice(-1)
+  return volumeList(active.length > 0 ? active : last())
+}
 
 // The agent's host name and the first port of each ready replica.
 function addresses(tasks) {
@@ -59,7 +86,7 @@ function updateNote({ framework }) {
 }
 
 // The services that declare how many replicas they want, by key.
-function declaredServices() {
+export function declaredServices() {
   const { tasks, frameworks } = model()
   const declaring = new Set()
   for (const task of tasks) if (taskCount(task) !== undefined) declaring.add(task.framework_id)
@@ -84,8 +111,7 @@ function declaredServices() {
   for (const [key, one] of found) {
     one.wanted ??= serviceCount(one.members)
     one.missing = Math.max(0, one.wanted - one.members.filter(isLive).length)
-    const hasEnded = frameworks.get(one.framework)?.unregistered_time
-    if (one.wanted === undefined || hasEnded) found.delete(key)
+    if (one.wanted === undefined || endOf(one.framework)) found.delete(key)
   }
   return found
 }
@@ -93,9 +119,13 @@ function declaredServices() {
 // A declared service without any of these tasks is included if `isShown` accepts its group.
 function grouped(tasks, isShown) {
   const declared = declaredServices()
+  const awaitsAgents = awaitedAgents(model()).size > 0
   function emptyGroup(key, framework, service, name) {
     const { wanted, missing = 0 } = declared.get(key) ?? {}
-    return { key, framework, name, service, wanted, missing,
+    // The missing replicas may run on agents that have not reregistered.
+    const isCountUnknown = awaitsAgents && missing > 0
+    return { key, framework, name, service, wanted, missing, isCountUnknown,
+      ended: endOf(framework),
       states: new Map(), agents: new Set(), size: 0, active: 0, changed: 0 }
   }
 
@@ -130,8 +160,8 @@ function columns(choice) {
     { name: 'Ready', kind: 'number', value: readyCount, show: readyText },
     { name: 'States', kind: 'bars', value: urgency, also: (g) => [...g.states.keys()].join(' '),
       show: (g) => [stateBar(g.states, (text, state) => to(g, text, state), g.missing),
-        shortageNote(g), updateNote(g), schedulerNote(g)] },
-    findingColumn(ofFinding, findingKeys, to),
+        shortageNote(g), updateNote(g), schedulerNote(g), endNote(g)] },
+    findingColumn(ofFinding, findingKeys, to, applies),
     { name: 'Changed', value: (g) => g.changed, show: (g) => when(g.changed) },
   ]
 }
@@ -155,7 +185,7 @@ export function servicesInTrouble() {
   const tasks = model().tasks.filter((task) => frameworks.has(task.framework_id) && !isJob(task)
     && keys.has(serviceKey(task))
     && (isActive(task) || cited.has(task) || (hasFailed(task) && looping.has(serviceKey(task)))))
-  const groups = grouped(tasks, ({ key }) => keys.has(key))
+  const groups = grouped(tasks, ({ key }) => keys.has(key)).filter(({ ended }) => !ended)
   for (const group of groups) group.comesFirst = looping.has(group.key) || group.active === 0
   return groups.length > 0 && section('Services in trouble', table('trouble', columns({}), groups, { sort: '-States', then: 'Service' }))
 }
@@ -181,10 +211,11 @@ export function service({ framework, service: name }) {
   const keys = new Set(findingKeys(group))
   const kind = tasks.length > 0 && tasks.every(isJob) ? 'Job' : 'Service'
   return { title: `${kind} ${group.name}`, body: [
-    findingsAbout((object, finding) => keys.has(ofFinding(object, finding))),
+    findingsAbout((object, finding) => (
+      keys.has(ofFinding(object, finding)) && applies(group, finding))),
     facts([['Framework', [frameworkLink(framework), schedulerNote(group)]], ['Agents', link(['map'], group.agents.size, { 'map.service': name })],
       ['Ready', group.wanted >= 0 && [readyText(group), shortageNote(group), updateNote(group)]],
-      ['Addresses', addresses(tasks)],
+      ['Ended', when(group.ended)], ['Addresses', addresses(tasks)], ['Volumes', volumes(tasks)],
       ['States', counted.length > 0 && stateBar(tally(counted, taskStates()), to)]]),
     section('Tasks', taskTable(tasks, 'Framework', { folds: false })),
   ] }

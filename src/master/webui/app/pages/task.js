@@ -5,7 +5,7 @@ import { agentLink, frameworkLink, sandboxLink, taskTable } from '../columns.js'
 import { findingsAbout } from '../doctor.js'
 import { button, cards, facts, h, link, note, section, tools } from '../dom.js'
 import { count, health, moment, resources, span, started, state, when, words } from '../format.js'
-import { launchTimes, stateAndPhase } from '../launch.js'
+import { knownState, launchTimes, stateAndPhase } from '../launch.js'
 import { isActive, taskKey } from '../model.js'
 import { output } from '../output.js'
 import { isJob } from '../declared.js'
@@ -13,6 +13,7 @@ import { serviceOf } from '../service.js'
 import { attempt, part, read } from '../sources.js'
 import { plainTable } from '../table.js'
 import { executorCharts } from '../usage.js'
+import { volumeList } from '../volumes.js'
 import { sandboxPath } from './executor.js'
 
 const columns = [
@@ -59,6 +60,7 @@ function about(task) {
     ['Started', when(started(task))], ['Command', command], ['Health check', check && healthCheck(check)],
     ['Unhealthy since', last?.healthy === false && (unhealthy ? moment(unhealthy) : `${moment(last.timestamp)} or earlier`)],
     ['Ran for', last && !isActive(task) && span(Math.max(0, last.timestamp - started(task)))], ['Resources', resources(task.resources)],
+    ['Volumes', volumeList([task])],
     ['Limits', resources(limits)], ['Role', task.role], ['User', task.user], ['Image', container?.docker?.image ?? container?.mesos?.image?.docker?.name],
     ['Addresses', networks.flatMap((network) => network.ip_addresses ?? []).map((address) => address.ip_address).join(', ')],
     ['Labels', task.labels?.map(({ key, value }) => `${key}=${value ?? ''}`).join(', ')]])
@@ -73,7 +75,7 @@ export function task({ framework, task: id, started: start }) {
   const last = found.statuses.at(-1)
   return { title: `Task ${found.name || id}`, body: [
     findingsAbout((object) => object.kind === 'task' && object.id === id && object.framework_id === framework),
-    tools(state(found.state, health(last)), h('span', { class: 'message' }, last?.message), isActive(found) && button('Kill task', () => killTask(found))),
+    tools(knownState(found), h('span', { class: 'message' }, last?.message), isActive(found) && button('Kill task', () => killTask(found))),
     section('Output', found.state === 'TASK_STAGING' ? [note('The task has not started yet.'), attempt(() => output(agent, sandbox(), false)).made]
       : part(() => output(agent, sandbox(), true))),
     cards(section('Task', about(found)),
