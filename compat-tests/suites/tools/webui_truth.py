@@ -196,8 +196,11 @@ def test_a_replica_on_an_agent_that_misses_pings_is_unknown(own_master, agents, 
 def test_old_data_shows_its_age_and_one_slow_answer_delays_no_other(own_master, agents, window):
     master = own_master()
     agent = agents(of=master)
+    window.resize(375, 800)
     window.open(f"http://{master.address}/#/agents")
     window.see("live")
+    header_height = "return document.querySelector('header').offsetHeight"
+    usual_height = window.run(header_height)
     window.run(INTERCEPT)
 
     # The answer is held back for 20 s of the page's time.
@@ -213,6 +216,7 @@ def test_old_data_shows_its_age_and_one_slow_answer_delays_no_other(own_master, 
     window.see("deactivated", 30)
     eventually(lambda: mode(window).startswith("live, health "), 60, interval=0.1)
     window.picture("old-health")
+    assert window.run(header_height) == usual_height
 
 
 @pytest.fixture
