@@ -2,8 +2,8 @@
 //! belong to new launches. If it could not write an end, it reports a second one after its restart.
 
 use proto::mesos::internal::StatusUpdate;
-use proto::mesos::{TaskState, TaskStatus};
 use proto::mesos::task_status::Source;
+use proto::mesos::{TaskState, TaskStatus};
 use proto::numbers::mesos::task_status;
 
 use super::{Launches, TaskKey, is_launching, key_of, listed};
