@@ -1,7 +1,7 @@
 //! A repeatable sequence of numbers; where it starts is an input.
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng as _, SeedableRng};
 
 /// Shuffles as its seed says.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@ mod support;
 use std::fmt::Write as _;
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng as _, SeedableRng};
 use support::harness::Harness;
 
 struct Chance(SplitMix64);

@@ -2,6 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use proto::mesos::v1::ContainerId;
 const DEADLINE: Duration = Duration::from_secs(120);
 
 /// Each module answers with its first parameter, or fails as that says.
-fn serve() {
+fn serve() -> ExitCode {
     Server::new(&[Kind::QosController], |request| {
         Ok(request.parameters[0].value.clone())
     })
@@ -30,7 +31,7 @@ fn serve() {
             }),
         }
     })
-    .run();
+    .run()
 }
 
 fn start(script: &Path) -> Host {
@@ -49,7 +50,7 @@ fn start(script: &Path) -> Host {
 #[test]
 fn calls_reach_their_module_and_a_pinned_handle_does_not_outlive_its_process() {
     if std::env::var_os("MESOS_PLUGIN_SOCKET").is_some() {
-        return serve();
+        return assert_eq!(serve(), ExitCode::SUCCESS);
     }
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let script =

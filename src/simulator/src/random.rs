@@ -1,7 +1,7 @@
 //! Seeded random numbers (SplitMix64).
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng as _, SeedableRng};
 
 /// A random-looking number that depends only on its inputs.
 pub fn hash(inputs: &[u64]) -> u64 {

@@ -188,8 +188,8 @@ fn cgroups(flags: &CgroupsFlags) -> Settings {
 
 /// In a container, the mounted socket dies when an upgrade of Docker replaces it.
 fn lasting_socket(socket: &str, machine: &Machine) -> String {
-    let on_host = Some(socket)
-        .filter(|_| machine.is_local() && socket.starts_with('/'))
+    let on_host = (machine.is_local() && socket.starts_with('/'))
+        .then_some(socket)
         .and_then(|socket| linux::mounts::path_on_host(socket.as_ref()));
     let on_host = on_host.as_deref().and_then(std::path::Path::to_str);
     on_host.unwrap_or(socket).to_owned()

@@ -101,8 +101,8 @@ impl CorePlan {
             ..SlaveInfo::default()
         };
         let mut seed = [0; 32];
-        for half in seed.chunks_exact_mut(16) {
-            half.copy_from_slice(uuid::Uuid::new_v4().as_bytes());
+        for half in seed.as_chunks_mut::<16>().0 {
+            *half = uuid::Uuid::new_v4().into_bytes();
         }
         let pid = Pid::new(format!("{PROCESS_ID}@{address}"));
         let mut config = Config::new(pid, info, self.work_dir.clone(), seed);

@@ -96,7 +96,7 @@ impl Printer {
     #[inline(never)]
     fn fields(&self, object: &mut Object<'_>, descriptor: MessageDescriptor, bytes: &[u8], depth: u32) {
         let mut shown = descriptor.defaults();
-        let mut found: SmallVec<[Occurrence<'_>; 12]> = SmallVec::new();
+        let mut found: SmallVec<Occurrence<'_>, 12> = SmallVec::new();
         let mut reader = Reader::new(bytes);
         while let Ok(Some((number, payload))) = reader.field() {
             if let Some(ordinal) = descriptor.ordinal_of(number).filter(|ordinal| descriptor.field_at(*ordinal).accepts(&payload)) {
@@ -112,7 +112,7 @@ impl Printer {
             Some(ordinal)
         });
         if self.sorted {
-            let mut order: SmallVec<[usize; 12]> = shown.collect();
+            let mut order: SmallVec<usize, 12> = shown.collect();
             order.sort_unstable_by_key(|ordinal| descriptor.field_at(*ordinal).name());
             for ordinal in order {
                 let from = found.partition_point(|(o, _)| *o < ordinal);

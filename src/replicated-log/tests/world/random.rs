@@ -1,7 +1,7 @@
 //! Numbers that follow from a seed.
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng as _, SeedableRng};
 
 pub struct Random(SplitMix64);
 

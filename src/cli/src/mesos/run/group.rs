@@ -107,7 +107,7 @@ impl Process<'_> {
                 None => {
                     let records = Records::in_memory(&self.definitions);
                     let group = uuid::Uuid::new_v4().to_string();
-                    Ok(self.lead(Supervisor::new(cluster, group, records)).await)
+                    self.lead(Supervisor::new(cluster, group, records)).await
                 }
             }
         };
@@ -135,7 +135,7 @@ impl Process<'_> {
                 let records = Records::in_zookeeper(leadership.clone()).await?;
                 let group = url.node().to_owned();
                 let supervisor = Supervisor::new(cluster.clone(), group, records);
-                Ok::<_, Failure>(self.lead(supervisor).await)
+                self.lead(supervisor).await
             };
             let cause = tokio::select! {
                 biased;
@@ -154,7 +154,7 @@ impl Process<'_> {
         }
     }
 
-    async fn lead(&mut self, mut supervisor: Supervisor) -> Infallible {
+    async fn lead(&mut self, mut supervisor: Supervisor) -> Result<Infallible, Failure> {
         supervisor.start(&self.definitions);
         loop {
             self.reloads.wait().await;

@@ -39,7 +39,7 @@ pub fn run(state: &str, source: &str, reason: &str) -> Sighting {
         state: format!("TASK_{state}").into(),
         container: Some("c".into()),
         time_ms: 50,
-        cause: Some(cause).filter(|_| !source.is_empty()),
+        cause: (!source.is_empty()).then_some(cause),
         ..Sighting::default()
     }
 }
