@@ -28,10 +28,14 @@ jobs:
         if: runner.environment == 'github-hosted'
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
 
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+
       - name: Install Rust, and micromamba for the Python 2.7 of Apache Mesos
         run: |
-          rustup toolchain install 1.95 --profile=default --no-self-update
-          rustup default 1.95
+          rustup toolchain install 1.100 --profile=default --no-self-update
+          rustup default 1.100
           micromamba=$(scripts/packaging/micromamba)
           dirname "$micromamba" >>"$GITHUB_PATH"
 

@@ -27,6 +27,15 @@ jobs:
       - name: Free disk space
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
 
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+
+      - name: Install Rust
+        run: |
+          rustup toolchain install 1.100 --profile=minimal --no-self-update
+          rustup default 1.100
+
       - name: Download the packages of the last three releases, for rollbacks
         env:
           GH_TOKEN: ${{ github.token }}
@@ -51,7 +60,7 @@ jobs:
           printf '%s\n' "$PASSPHRASE" >"$secrets/passphrase"
           options=(--key="$secrets/key" --passphrase-file="$secrets/passphrase" --architectures="$ARCHITECTURES")
           if [ -d "$RUNNER_TEMP/previous" ]; then options+=(--previous="$RUNNER_TEMP/previous"); fi
-          sudo scripts/release "${options[@]}"
+          sudo env "PATH=$PATH" "RUSTUP_HOME=$(rustup show home)" scripts/release "${options[@]}"
 
       - name: Create a draft release
         env:

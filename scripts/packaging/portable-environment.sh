@@ -8,7 +8,7 @@ for each in x86_64 aarch64; do
   if [ "$profile" = dev ]; then export "CFLAGS_$target=-O0"; fi
 done
 # Rust's own linker is several times faster than the cross linker of binutils.
-export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUSTFLAGS="-Clink-arg=-fuse-ld=lld -Clink-arg=-B$toolchain/lib/rustlib/$(uname -m)-unknown-linux-gnu/bin/gcc-ld"
+export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUSTFLAGS="-Clink-arg=-fuse-ld=lld -Clink-arg=-B$(rustc --print sysroot)/lib/rustlib/$(uname -m)-unknown-linux-gnu/bin/gcc-ld"
 # Where the linked-in OpenSSL looks for openssl.cnf. The host's own file is written for another version.
 export OPENSSL_CONFIG_DIR=/etc/mesos/openssl OPENSSL_NO_VENDOR=0
 PATH=$toolchain/bin:$PATH
