@@ -55,6 +55,7 @@ def python2_environment(name: str, *packages: object) -> None:
     """<name>-venv with the Python 2.7 that the oracle uses, and these packages from PyPI."""
     target = CACHE / f"{name}-venv"
     if not (target / "complete").exists():
+        # Later releases cannot make an environment for Python 2.7.
         virtual_environment("virtualenv", (sys.version_info.minor,), "virtualenv==20.21.1")
         run(CACHE / "virtualenv-venv/bin/virtualenv", "-q", "--clear", "-p", CACHE / "oracle/bin/python", target)
         run(target / "bin/pip", "install", "-q", *packages)
@@ -66,7 +67,7 @@ def python2_protobuf() -> None:
 
 
 def coroutines() -> None:
-    virtual_environment("coroutines", (sys.version_info.minor,), "gevent==24.11.1", "eventlet==0.39.1", "protobuf==5.29.5")
+    virtual_environment("coroutines", (sys.version_info.minor,), "gevent==26.9.0", "eventlet==0.41.4", "protobuf==7.37.1")
 
 
 def airflow_1() -> None:
@@ -161,8 +162,8 @@ def go_for_plugins() -> None:
     need("go", "golang-go")
     need("protoc", "protobuf-compiler")
     version = subprocess.run(["go", "env", "GOVERSION"], capture_output=True, text=True, check=False).stdout.strip()
-    if [int(part) for part in re.findall(r"\d+", version)[:2]] < [1, 23]:
-        raise Unavailable(f"gRPC needs Go 1.23 or later, and this is {version}")
+    if [int(part) for part in re.findall(r"\d+", version)[:2]] < [1, 27]:
+        raise Unavailable(f"the example needs Go 1.27 or later, and this is {version}")
     (CACHE / "go-for-plugins").mkdir(exist_ok=True)
     (CACHE / "go-for-plugins/complete").touch()
 

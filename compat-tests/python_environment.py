@@ -5,12 +5,11 @@
 
 import fcntl
 import hashlib
-import json
 import os
 import pathlib
-import re
 import subprocess
 import sys
+import tomllib
 
 HERE = pathlib.Path(__file__).resolve().parent
 CACHE = HERE.parent / ".cache"
@@ -19,10 +18,7 @@ VERSION = f"{sys.version_info.major}.{sys.version_info.minor}"
 
 
 def packages() -> list[str]:
-    """Those of pyproject.toml. Python 3.10 has no TOML parser until they are installed."""
-    project = (HERE / "pyproject.toml").read_text()
-    (array,) = re.findall(r"^dependencies = (.*)", project, re.MULTILINE)
-    return list(json.loads(array))
+    return list(tomllib.loads((HERE / "pyproject.toml").read_text())["project"]["dependencies"])
 
 
 def is_active() -> bool:

@@ -16,7 +16,6 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from backports import tar_filter
 from harness import dockerd, http, privileges
 from harness.bridges import BRIDGE_MAC
 from harness.cluster import BIN_DIR, REPOSITORY, Daemon, OurAgent, OurMaster, scratch
@@ -242,7 +241,7 @@ def unpack(archive: pathlib.Path, rebooted: bool = False, disk: pathlib.Path | N
     about = json.loads(archive.with_name(archive.name.replace(".tar.gz", ".json")).read_text())
     machine = Machine(about["flags"], 2 if rebooted else 1, disk)
     with tarfile.open(archive) as tar:
-        tar.extractall(machine.directory, **tar_filter("fully_trusted"), numeric_owner=True)
+        tar.extractall(machine.directory, filter="fully_trusted", numeric_owner=True)
         reset_age(tar, machine.directory)
         for entry in tar:
             for header, value in entry.pax_headers.items():

@@ -3,8 +3,7 @@ import ast
 import dataclasses
 import pathlib
 import re
-
-from backports import read_toml
+import tomllib
 
 HERE = pathlib.Path(__file__).resolve().parents[1]
 PATH = HERE / "ledger.toml"
@@ -32,7 +31,7 @@ def expression(pattern):
 def read():
     """The rows of ledger.toml, and one for each upstream test that a case cites."""
     rows = []
-    for area, entries in read_toml(PATH).items():
+    for area, entries in tomllib.loads(PATH.read_text()).items():
         for reason, names in entries.pop("uncovered", {}).items():
             rows += [Row(area, name, [], reason) for name in names]
         for name, patterns in entries.items():

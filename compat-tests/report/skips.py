@@ -3,8 +3,7 @@
 import dataclasses
 import os
 import pathlib
-
-from backports import read_toml
+import tomllib
 
 from .ledger import expression
 from .outcomes import Case
@@ -35,7 +34,7 @@ def fits(pattern: str, case: Case) -> bool:
 
 
 def read() -> Expected:
-    found = read_toml(PATH)
+    found = tomllib.loads(PATH.read_text())
     return Expected(found["elsewhere"]["reasons"], found["machine"], found["strict"]["tolerated"])
 
 

@@ -12,13 +12,13 @@ import dataclasses
 import pathlib
 import re
 import sys
+import tomllib
 from collections.abc import Iterable, Iterator
 from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "compat-tests"))
 
-from backports import read_toml  # noqa: E402
 from harness import acl_routes  # noqa: E402
 from harness.messages import message_class  # noqa: E402
 
@@ -181,7 +181,7 @@ def link(entry: Entry, target: str) -> str:
 
 
 def page(daemon: str, kind: str) -> str:
-    data = read_toml(DATA / f"{daemon}-{kind}.toml") | read_toml(DATA / f"common-{kind}.toml")
+    data = tomllib.loads((DATA / f"{daemon}-{kind}.toml").read_text()) | tomllib.loads((DATA / f"common-{kind}.toml").read_text())
     title, introduction = data.pop("title"), data.pop("introduction")
     sections = {section: [Entry(daemon, name, **keys) for name, keys in entries.items()] for section, entries in data.items()}
     names = {name for entries in data.values() for name in entries}

@@ -7,9 +7,9 @@ import re
 import shutil
 import signal
 import subprocess
+import tomllib
 
 import pytest
-from backports import read_toml
 from harness import cluster as clusters
 from harness import http
 from harness.cluster import BIN_DIR, REPOSITORY
@@ -97,7 +97,7 @@ def test_the_v1_scheduler_follows_the_leader_by_zookeeper_and_by_redirects(elect
 
 @pytest.mark.ours_only("no master takes part")
 def test_the_page_states_the_version_and_features_of_the_crate():
-    manifest = read_toml(REPOSITORY / "src/mesos-sdk/Cargo.toml")
+    manifest = tomllib.loads((REPOSITORY / "src/mesos-sdk/Cargo.toml").read_text())
     assert f"The API is at {manifest['package']['version']} " in PAGE
     assert [name for name in manifest["features"] if f"\n| `{name}` |" not in PAGE] == []
 

@@ -7,7 +7,6 @@ import time
 
 import pytest
 
-from backports import tar_filter
 from harness import http
 from harness.cluster import REPOSITORY, OracleMaster, OurMaster, scratch
 from harness.messages import encode, internal, resources
@@ -215,7 +214,7 @@ def test_what_operators_decided_is_the_same_for_every_next_master(work):
 def test_the_recorded_log_of_a_genuine_master_is_served_as_the_oracle_serves_it(work, number):
     recorded = REPOSITORY / f"compat-tests/captures/cluster/disk/master{number}-work-dir.tgz"
     with tarfile.open(recorded) as archive:
-        archive.extractall(work.directory, **tar_filter("data"))
+        archive.extractall(work.directory, filter="data")
     recorded = next(work.directory.glob(f"**/master{number}"))
     shutil.copytree(recorded, work.work_dir)
     work.start("upstream")

@@ -7,10 +7,10 @@ import shutil
 import signal
 import subprocess
 import sys
+import tomllib
 
 import pytest
 
-from backports import read_toml
 from harness import cluster as clusters, http, zookeeper as election
 from harness.long import IS_LONG, long
 from harness.ports import free_port
@@ -192,7 +192,7 @@ def test_a_report_that_lacks_results_does_not_compare_as_good(tmp_path, outcomes
 @pytest.mark.ours_only("no master takes part")
 def test_every_suite_loads_from_the_files_of_the_package(tmp_path):
     source = clusters.REPOSITORY / "compat-tests"
-    wheel = read_toml(source / "pyproject.toml")["tool"]["hatch"]["build"]["targets"]["wheel"]
+    wheel = tomllib.loads((source / "pyproject.toml").read_text())["tool"]["hatch"]["build"]["targets"]["wheel"]
     for name, place in wheel["force-include"].items():
         (shutil.copytree if (source / name).is_dir() else shutil.copy)(source / name, tmp_path / place)
     program = [sys.executable, tmp_path / "mesos_conformance/compat-tests/run"]

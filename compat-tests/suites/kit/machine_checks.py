@@ -26,8 +26,8 @@ class Machine:
         shutil.copy(REPOSITORY / "Cargo.toml", directory)
 
         (directory / "bin").mkdir()
-        self.replace("cargo", '[ "$1" = --version ] && echo cargo 1.99.0')
-        self.replace("python3", "case $2 in *version_info*) echo 3.12; esac")
+        self.replace("cargo", '[ "$1" = --version ] && echo cargo 1.100.0')
+        self.replace("python3", "case $2 in *version_info*) echo 3.15; esac")
         self.replace("apt-get", "exit 100")
 
     def replace(self, program, script):

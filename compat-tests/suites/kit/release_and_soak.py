@@ -14,7 +14,7 @@ from harness.waiting import eventually
 from report import catalog, tiers
 
 pytestmark = pytest.mark.ours_only("tests the repository's scripts")
-COPIED = ["scripts/test", "scripts/internal/simulate-seeds", "compat-tests/backports.py"]
+COPIED = ["scripts/test", "scripts/internal/simulate-seeds"]
 STAND_INS = ["bin/cargo", "compat-tests/run", "scripts/internal/build-last-release"]
 SUITES = ["ha/one", "ha/two", "agent/three"]
 #: It takes its time to clean up, as the runner of the suites does.

@@ -3,10 +3,10 @@
 import json
 import pathlib
 import re
+import tomllib
 
 import pytest
 
-from backports import read_toml
 from harness import cluster as clusters
 from harness import http, messages
 from harness.election import elect, enter, path, zookeeper  # noqa: F401
@@ -153,7 +153,7 @@ def work(master):
 @pytest.mark.ours_only("compares the two")
 def test_each_kind_of_line_of_a_genuine_master_is_here_or_has_a_reason(daemons):
     theirs, ours = (work(daemons(clusters.start_master(target, **QUICK_PINGS))) for target in ("upstream", "ours"))
-    reasons = read_toml(pathlib.Path(__file__).parents[2] / "log_lines.toml")
+    reasons = tomllib.loads((pathlib.Path(__file__).parents[2] / "log_lines.toml").read_text())
     excused = "|".join(pattern for patterns in reasons.values() for pattern in patterns)
     missing = [" ".join(kind) for kind in sorted(theirs - ours) if not re.search(excused, " ".join(kind))]
     assert not missing, "\n".join(missing)

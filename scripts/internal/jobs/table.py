@@ -3,14 +3,11 @@
 import dataclasses
 import fnmatch
 import pathlib
-import sys
+import tomllib
 from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 SUITES = ROOT / "compat-tests/suites"
-sys.path.append(str(SUITES.parent))
-
-from backports import read_toml  # noqa: E402
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,7 +51,7 @@ def job_of(name: str, table: dict[str, Any]) -> Job:
 
 def read(command: str) -> list[Job]:
     """The jobs of `release` or `soak`, in the file's order."""
-    table = read_toml(pathlib.Path(__file__).with_name("jobs.toml"))[command]
+    table = tomllib.loads(pathlib.Path(__file__).with_name("jobs.toml").read_text())[command]
     return [job_of(name, table) for name in table]
 
 

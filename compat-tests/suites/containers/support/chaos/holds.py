@@ -2,9 +2,9 @@
 
 import dataclasses
 from collections.abc import Callable
+from enum import StrEnum
 from functools import partial
 
-from backports import StrEnum
 from harness import http
 from harness.batch import Json
 from harness.scripted_registry import digest, layer

@@ -4,10 +4,10 @@ import dataclasses
 import itertools
 import random
 from collections.abc import Iterator, Sequence
+from enum import StrEnum
 from signal import SIGKILL, SIGSTOP, SIGTERM, Signals
 from typing import TypeVar
 
-from backports import StrEnum
 from .holds import HOLDS
 from .workload import Kind
 

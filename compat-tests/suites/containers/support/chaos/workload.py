@@ -4,8 +4,8 @@ import errno
 import os
 import time
 from collections.abc import Callable, Sequence
+from enum import StrEnum
 
-from backports import StrEnum
 from harness import dockerd, messages, scripted_registry
 from harness.batch import Batch, Json
 from harness.sim_agent import ENDED

@@ -2,8 +2,7 @@
 
 import os
 import pathlib
-
-from backports import StrEnum
+from enum import StrEnum
 
 #: The delay of each call to a slow program, in seconds.
 DELAY = 1
