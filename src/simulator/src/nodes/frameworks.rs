@@ -6,6 +6,7 @@ use master_core::Resources;
 use master_core::state::is_terminal;
 use proto::mesos::offer::Operation;
 use proto::mesos::scheduler::{Call, call};
+use proto::mesos::task_status::{Reason, Source};
 use proto::mesos::{
     CommandInfo, ContainerInfo, Filters, FrameworkId, FrameworkInfo, Offer, SlaveId, TaskId,
     TaskInfo, TaskState, TaskStatus, container_info,
@@ -28,6 +29,8 @@ pub struct KnownTask {
     pub state: TaskState,
     /// Whether a status has arrived since the last reconciliation was requested.
     pub answered: bool,
+    /// Whether the framework has sent a RECONCILE or a KILL for it since its launch.
+    asked: bool,
     /// The step that launches it again once it seems to be over.
     relaunch: Option<Words>,
 }
@@ -202,6 +205,7 @@ impl Framework {
                 agent: offer.slave_id.clone(),
                 state: TaskState::TaskStaging,
                 answered: false,
+                asked: false,
                 relaunch,
             };
             self.tasks.insert(task.task_id.value.clone(), known);
@@ -238,6 +242,10 @@ const TASK: &str = "cpus:0.5;mem:64";
 fn command_size(wish: &Words) -> String {
     wish.key("cpus")
         .map_or(TASK.to_owned(), |cpus| format!("cpus:{cpus};mem:64"))
+}
+
+fn is_masters_answer(status: &TaskStatus) -> bool {
+    status.source() == Source::Master && status.reason() == Reason::Reconciliation
 }
 
 fn seems_over(state: TaskState) -> bool {
@@ -426,6 +434,10 @@ impl World {
         let Some(known) = self.framework(node).tasks.get_mut(task) else {
             return;
         };
+        // The question preceded the launch, so the answer is about an earlier task with this ID.
+        if !known.asked && is_masters_answer(status) {
+            return;
+        }
         // The refusal of a duplicate ID does not end the task that has reported under it.
         let is_live = known.state != TaskState::TaskStaging && !seems_over(known.state);
         if is_live && status.message().contains("duplicate ID") {
@@ -456,7 +468,7 @@ impl World {
     /// Asks for the state of every task that the framework ever launched.
     pub fn reconcile(&mut self, node: Node) {
         let ask = |(id, known): (&String, &mut KnownTask)| {
-            known.answered = false;
+            (known.asked, known.answered) = (true, false);
             call::reconcile::Task {
                 task_id: TaskId { value: id.clone() },
                 slave_id: Some(known.agent.clone()),
@@ -475,6 +487,9 @@ impl World {
     pub fn kill(&mut self, node: Node, task: &str) {
         let kill = Subject::Kill(self.framework(node).id().to_owned(), task.to_owned());
         self.add_cause(kill, self.now);
+        if let Some(known) = self.framework(node).tasks.get_mut(task) {
+            known.asked = true;
+        }
         self.call(
             node,
             build::call("", &Words::new(&format!("kill {task}")), 0),
