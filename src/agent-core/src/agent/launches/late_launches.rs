@@ -9,6 +9,8 @@
 //!                      before the answer         the agent reports again before it confirms
 //!                      after the answer          the agent ignores it
 //! ```
+//!
+//! A launch that arrives behind its own delayed answer looks current, and is not recognized.
 
 use std::collections::BTreeSet;
 
