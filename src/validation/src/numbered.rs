@@ -1,4 +1,4 @@
-//! Which reregistration a message is, or answers.
+//! Which reregistration a message is or answers, or which one a launch follows.
 //!
 //! The schema has no field for this, so it travels in a tag beside the message. Apache Mesos
 //! sends none, and ignores it.
@@ -11,7 +11,7 @@ use proto::{DecodeError, Member, UnknownFields};
 pub struct ReportId {
     /// Random, and fixed for the life of the agent's process.
     pub process: u64,
-    /// Counts that process's reports from 1. A retry with the same content keeps its number.
+    /// Counts that process's reports from 1. A retry of an unanswered one keeps its number.
     pub number: u64,
 }
 

@@ -102,10 +102,12 @@ impl Master {
     }
 
     /// Enters a task with its framework if it can be taken over: that lives, and has no other task with a better claim to the ID.
-    /// If a task on another agent has its ID, it is also added to one of the two lists.
+    /// If a task on another agent has its ID, it is also added to one of the two lists. A task
+    /// whose end the framework has acknowledged is refused.
     fn adopt_task(&mut self, task: &Arc<Task>, superseding: &mut Vec<Arc<Task>>, refused: &mut Vec<Arc<Task>>) -> bool {
         let Some(framework) = self.framework_mut(&task.framework_id) else { return false };
-        // The search would slow down the return of many agents, after a failover or a partition.
+        // `is_completed` searches all completed tasks. It is skipped for the live tasks that are
+        // expected, because many agents return with those after a failover or a partition.
         let is_expected = task.origin == Origin::Recovered || framework.unreachable_tasks.contains(&task.id);
         if (is_terminal(task.state) || !is_expected) && is_completed(framework, task) {
             refused.push(task.clone());

@@ -2,8 +2,8 @@
 //! belong to new launches. If it could not write an end, it reports a second one after its restart.
 
 use proto::mesos::internal::StatusUpdate;
-use proto::mesos::{TaskState, TaskStatus};
 use proto::mesos::task_status::Source;
+use proto::mesos::{TaskState, TaskStatus};
 use proto::numbers::mesos::task_status;
 
 use super::{Launches, TaskKey, is_launching, key_of, listed};
@@ -67,7 +67,7 @@ pub(super) fn acknowledged_uuid<'a>(framework: &Framework, task: &'a Task) -> Op
         .then_some(uuid)
 }
 
-/// Whether a task's last status is an end from its agent or executor. The master's own have no UUID.
+/// Whether a task's last status is an end from its agent or executor. The master's have no UUID.
 fn was_ended_by_agent(task: &Task) -> bool {
     let last = task.statuses().last();
     let state = last.and_then(|mut status| status.integer(task_status::STATE));
@@ -80,8 +80,8 @@ fn uuids(task: &Task) -> impl Iterator<Item = &[u8]> {
     statuses.filter_map(|mut status| status.bytes(task_status::UUID))
 }
 
-/// Whether a report lists a task whose end was acknowledged, in whatever state. A shared status tells
-/// it from another task with its ID.
+/// Whether a report lists a task whose end was acknowledged, in whatever state. A shared status
+/// tells it from another task with its ID.
 pub(crate) fn is_completed(framework: &Framework, task: &Task) -> bool {
     framework.completed_tasks.iter().any(|known| {
         known.id == task.id
@@ -90,10 +90,10 @@ pub(crate) fn is_completed(framework: &Framework, task: &Task) -> bool {
     })
 }
 
-/// Whether an update without a listed task adds to one whose end was acknowledged. A later launch of
-/// that ID on this agent would be listed, or would have been completed later.
+/// Whether an update without a listed task adds to one whose end was acknowledged. A later launch
+/// of that ID on this agent would be listed, or would have been completed later.
 pub(super) fn follows_end(framework: &Framework, agent: &AgentId, update: &StatusUpdate) -> bool {
-    // As with Apache Mesos, frameworks get retries, and updates of tasks that the agent does not have.
+    // As with Apache Mesos, frameworks get retries, and updates of tasks that the agent lacks.
     if update.latest_state.is_none() {
         return false;
     }

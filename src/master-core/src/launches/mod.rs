@@ -83,9 +83,9 @@ impl LaunchId {
 enum LaunchState {
     /// It is listed, and must end.
     Ordered(orders::Orders),
-    /// The master has reported it as lost or unreachable, and repeats its orders if the agent returns
-    /// with it. A report can be older than the launch's arrival, so only the agent's confirmation
-    /// shows that it has no such task.
+    /// The master has reported it as lost or unreachable, and repeats its orders if the agent
+    /// returns with it. A report can be older than the launch's arrival, so only the agent's
+    /// confirmation shows that it has no such task.
     Away(orders::Orders),
     /// It runs, but it was reported as lost or its ID is in use elsewhere. The master kills it, acknowledges its
     /// updates, and keeps its resources allocated until it ends.
@@ -152,8 +152,8 @@ pub(crate) struct Launches {
     agents: BTreeMap<AgentId, AgentRecord>,
     /// The records of agents that are not registered. A teardown must not visit all of them.
     absent: AgentIndex,
-    /// The agents that have returned after a failover, but have confirmed no answer yet. Their reports
-    /// may lack the tasks of earlier leaders.
+    /// The agents that have returned after a failover, but have confirmed no answer yet. Their
+    /// reports may lack the tasks of earlier leaders.
     recovering: BTreeSet<AgentId>,
     /// The latest ends of tasks that were not listed. The others are in their framework's completed tasks.
     unlisted_ends: VecDeque<ends::End>,

@@ -227,7 +227,8 @@ impl Launches {
         }
     }
 
-    /// An agent is registered again with `tasks`. The `refused` ones are completed, or their IDs belong to tasks on other agents.
+    /// An agent is registered again with `tasks`. The `refused` ones are completed, or their IDs
+    /// belong to tasks on other agents.
     pub(crate) fn readmit(
         &mut self,
         agent: &Agent,

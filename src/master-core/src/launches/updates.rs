@@ -200,7 +200,11 @@ impl Launches {
 
     /// Returns the launches to ask about again. That waits for a confirmation, because an agent that has lost contact
     /// would take a question for the answer to its reregistration.
-    pub(crate) fn take_confirmation(&mut self, state: &State, agent: &AgentId) -> BTreeSet<LaunchId> {
+    pub(crate) fn take_confirmation(
+        &mut self,
+        state: &State,
+        agent: &AgentId,
+    ) -> BTreeSet<LaunchId> {
         self.recovering.remove(agent);
         let Some(record) = self.agents.get_mut(agent) else {
             return BTreeSet::new();

@@ -95,13 +95,6 @@ fn group(run: &RunTaskGroupMessage) -> (&[TaskInfo], Option<bool>) {
 }
 
 impl World {
-    /// The user of the launch with this task name.
-    pub fn user_of(&self, name: &str) -> &str {
-        let scheduler = self.launches[launch_of(name)].scheduler;
-        let framework = self.frameworks.iter().find(|one| one.node == scheduler);
-        &framework.expect("the launch's framework").info.user
-    }
-
     /// Records the tasks of a `launch` step. Their launches get consecutive indexes.
     pub fn record_launches(&mut self, scheduler: Node, step: &Words, agent: usize, offer: &Offer) {
         let (group, number) = (step.at(3), step.key("executor").unwrap_or("0"));

@@ -178,8 +178,14 @@ impl World {
     /// A task that is sent to an agent has the labels of its last hook.
     pub fn check_decorated(&mut self, master: usize, message: &OutgoingMessage) {
         let (framework, tasks) = match message {
-            OutgoingMessage::RunTask(run) => (&run.message.framework, std::slice::from_ref(&run.message.task)),
-            OutgoingMessage::RunTaskGroup(run) => (&run.message.framework, run.message.task_group.tasks.as_slice()),
+            OutgoingMessage::RunTask(run) => (
+                &run.message.framework,
+                std::slice::from_ref(&run.message.task),
+            ),
+            OutgoingMessage::RunTaskGroup(run) => (
+                &run.message.framework,
+                run.message.task_group.tasks.as_slice(),
+            ),
             _ => return,
         };
         let id = FrameworkId::from(framework.id.as_ref().expect("a framework ID"));

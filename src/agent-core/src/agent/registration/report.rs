@@ -168,7 +168,7 @@ impl Agent {
         self.report = Report::Outdated;
     }
 
-    /// The master does not list a task that is here, and would accept its ID after the confirmation.
+    /// The master does not list a task that is here, and would free its ID at the confirmation.
     pub(super) fn report_late_launch(&mut self, master: &Pid) {
         self.report = Report::Outdated;
         self.next_repeat = self.now;
