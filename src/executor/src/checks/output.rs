@@ -33,8 +33,9 @@ impl Output {
         let ends = [OwnedFd::from(reader), OwnedFd::from(writer)];
         let [reader, writer] = ends.map(|end| Arc::new(File::from(end)));
 
-        // A command with another user than the executor's may open `/dev/stderr`.
-        writer.set_permissions(Permissions::from_mode(0o622))?;
+        // A command with another user than the executor's may open `/dev/stderr`. If a security
+        // policy refuses that, the descriptors still work, so it must not fail the check.
+        let _ = writer.set_permissions(Permissions::from_mode(0o622));
         Ok(Output { reader, writer })
     }
 
