@@ -320,7 +320,7 @@ def test_the_background_child_of_a_check_delays_nothing_and_can_print(start_clus
         site.until(lambda: "last words\n" in site.stderr("t"), "the child's line is in the log")
 
 
-@pytest.mark.parametrize("kind", ["command", pytest.param("docker", marks=NEEDS_DOCKER)])
+@pytest.mark.parametrize("kind", ["command", "group", pytest.param("docker", marks=NEEDS_DOCKER)])
 def test_a_sick_task_behind_a_stuck_logger_is_killed(request, start_cluster, tmp_path, kind):
     logger = tmp_path / "logger"
     logger.write_text(f"#!/bin/sh\nwhile test -e {tmp_path}/stuck; do sleep 0.2; done; exec cat\n")

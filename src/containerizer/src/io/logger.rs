@@ -169,11 +169,13 @@ impl Logger {
         // Made here in any case: they are there from the beginning, and belong to the user.
         let files = sandbox::open(Path::new(&config.directory), config.user.as_deref())?;
         let reader = Reader { agent, config, failure: &logging.failure };
+        let is_session = config.container_class() == ContainerClass::Debug;
         match self {
             Self::Sandbox => Ok(files),
             Self::Logrotate(flags) => flags.open(&reader),
+            // A log server that hangs must not make a group's check wait or time out.
+            Self::External(_) | Self::Journald(_) if is_session => Ok(files),
             Self::External(logger) => logger.open(&reader),
-            Self::Journald(_) if config.container_class() == ContainerClass::Debug => Ok(files),
             Self::Journald(flags) => flags.open(&id.to_string(), &reader),
             Self::Plugin(_) => follow_answer(id, logging, &reader, files),
         }
