@@ -26,6 +26,9 @@ def closed(path):
 NO_METRICS = closed("/metrics/snapshot")
 #: Only the master can.
 NO_STATE = closed("/slave(1)/state")
+#: Doctor then does not say which volume could not be deleted.
+NOBODY = {"principals": {"type": "ANY"}, "flags": {"type": "NONE"}}
+NO_PATHS = {"acls": json.dumps({"view_flags": [NOBODY]})}
 
 
 @pytest.fixture
@@ -111,14 +114,19 @@ def test_a_change_is_not_awaited_from_an_agent_that_misses_pings(start):
 
 
 @pytest.mark.ours_only("Apache's agent exits if it cannot delete a volume")
-def test_a_removal_fails_if_the_data_cannot_be_deleted(start):
-    _, mesos, volume = start()
+@pytest.mark.parametrize(
+    "master_flags, status, words", [({}, 1, "still has data"), (NO_PATHS, 6, "data may remain")]
+)
+def test_a_removal_fails_if_the_data_cannot_be_deleted(start, master_flags, status, words):
+    node, mesos, volume = start(master_flags)
     mesos(CREATE)
     (volume / "rows").write_text("row")
     if subprocess.run(["chattr", "+i", volume / "rows"], check=False).returncode:
         pytest.skip("not allowed here: immutable files")
 
     try:
-        assert "still has data" in mesos(REMOVE, status=1)
+        # Doctor reuses this examination for a while.
+        http.get_json(node.master.address, "/doctor")
+        assert words in mesos(REMOVE, status=status)
     finally:
         subprocess.run(["chattr", "-i", volume / "rows"], check=True)

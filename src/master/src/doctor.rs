@@ -68,6 +68,7 @@ const COPY_INTERVAL: Duration = Duration::from_secs(5);
 const COPIED_HOSTNAMES: usize = 2000;
 
 /// What the other daemons have answered.
+#[derive(Clone)]
 pub struct Survey {
     members: Members,
     replicas: BTreeMap<Address, Status>,
@@ -276,5 +277,25 @@ impl Doctor {
                 expires,
             }))
             .clone()
+    }
+
+    /// A survey in which this agent's vitals are no older than the call. A reused survey would hide
+    /// a fault that the reader has just caused there, such as a volume that could not be deleted.
+    pub async fn survey_for(&self, agent: &str) -> Arc<Survey> {
+        let asked = daemon::vitals::time();
+        let survey = self.survey().await;
+        let state = self.handle.state();
+        let address = (state.agents.get(&AgentId::from(agent)))
+            .and_then(|agent| agent_address(agent))
+            .filter(|_| survey.time < asked);
+        let Some(address) = address else {
+            return survey;
+        };
+
+        let vitals = probe::vitals(&self.node, BTreeSet::from([address])).await;
+        let mut survey = Arc::unwrap_or_clone(survey);
+        survey.vitals.remove(&address);
+        survey.vitals.extend(vitals);
+        Arc::new(survey)
     }
 }

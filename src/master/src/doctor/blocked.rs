@@ -15,6 +15,7 @@ use crate::explain::Kind;
 const SHORTEST_WAIT: Duration = Duration::from_secs(20);
 const MOST_NAMED: usize = 3;
 
+#[derive(Clone)]
 pub(super) struct Blocked {
     since: Instant,
     /// The number of agents with each cause, and the first host names.

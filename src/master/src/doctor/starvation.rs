@@ -35,6 +35,7 @@ enum Conduct {
 }
 
 /// A framework that waits for resources which others are offered or guaranteed, and do not use.
+#[derive(Clone)]
 pub(super) struct Starved {
     framework: FrameworkId,
     role: String,
@@ -46,7 +47,7 @@ pub(super) struct Starved {
 }
 
 /// Why frameworks get no offers.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Offers {
     starved: Vec<Starved>,
     pub(super) blocked: BTreeMap<FrameworkId, Blocked>,

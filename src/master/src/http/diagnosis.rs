@@ -106,7 +106,10 @@ async fn doctor(context: Arc<Context>, request: Request) -> Response {
         shows_messages: !protected || request.principal.is_some(),
     };
     let agent = request.query.get("agent").map(str::to_owned);
-    let survey = context.doctor.survey().await;
+    let survey = match &agent {
+        Some(id) => context.doctor.survey_for(id).await,
+        None => context.doctor.survey().await,
+    };
     respond(move || {
         json!(
             context

@@ -404,8 +404,8 @@ impl Volume {
             listed.iter().any(|one| one.role == volume.role)
                 && !(listed.iter()).any(|one| one.is_volume(volume.id(), &volume.role))
         };
-        confirmation.wait(is_destroyed).await?;
-        check_deletion(cluster, volume).await?;
+        let cluster = confirmation.wait(is_destroyed).await?;
+        check_deletion(&cluster, volume).await?;
         cluster.format.done(&format!("The {name} is destroyed."))
     }
 }
@@ -414,9 +414,17 @@ impl Volume {
 async fn check_deletion(cluster: &Cluster, volume: &Reserved) -> Result<(), Failure> {
     const FINDING: &str = "volumes_undeleted";
 
-    // The volume is destroyed, so a doctor that does not respond is no reason to fail.
-    let diagnosis = Diagnosis::read(cluster, &volume.agent_id).await;
-    let diagnosis = diagnosis.unwrap_or_default();
+    let unconfirmed = |cause: &str| {
+        let text = format!("The volume is destroyed, but its data may remain: {cause}");
+        Kind::WaitExpired.because(escaped(&text))
+    };
+    let diagnosis = match Diagnosis::read(cluster, &volume.agent_id).await {
+        Ok(Some(diagnosis)) if diagnosis.complete => diagnosis,
+        Ok(Some(_)) => return Err(unconfirmed("no working leader has examined its agent")),
+        // Apache's master has no doctor, and its agent exits if it cannot delete a volume.
+        Ok(None) => return Ok(()),
+        Err(failure) => return Err(unconfirmed(&failure.to_string())),
+    };
 
     // Doctor quotes the path, which ends with the volume's ID or is the root of a MOUNT disk.
     let source = volume.resource.disk().and_then(|disk| disk.source.as_ref());
@@ -425,13 +433,17 @@ async fn check_deletion(cluster: &Cluster, volume: &Reserved) -> Result<(), Fail
         Some(mount) => format!("{}'", mount.root()),
         None => format!("/{}/{}'", volume.role.replace('/', " "), volume.id()),
     };
-    let mut lines = diagnosis.iter().flat_map(Diagnosis::lines);
-    match lines.find(|(id, line)| *id == FINDING && line.evidence.contains(&path_end)) {
-        Some((_, line)) => Err(Failure::new(escaped(&format!(
-            "The volume is destroyed, but still has data: {}. See {}",
-            line.evidence,
-            runbooks::path(FINDING)
-        )))),
-        None => Ok(()),
+    let runbook = format!("See {}", runbooks::path(FINDING));
+    for (_, line) in diagnosis.lines().filter(|(id, _)| *id == FINDING) {
+        let evidence = &line.evidence;
+        if evidence.contains(&path_end) {
+            let text = format!("The volume is destroyed, but still has data: {evidence}");
+            return Err(Failure::new(escaped(&text)).and(&runbook));
+        }
+        // A reader whom ACLs restrict gets no path, so the line may be about this volume.
+        if !evidence.contains('/') {
+            return Err(unconfirmed(evidence).and(&runbook));
+        }
     }
+    Ok(())
 }

@@ -98,8 +98,9 @@ impl Confirmation {
         }))
     }
 
-    /// `is_done` says whether an agent's reservations show the change. Outlasts a change of leader.
-    pub async fn wait(mut self, is_done: impl Fn(&[Reserved]) -> bool) -> Result<(), Failure> {
+    /// `is_done` says whether an agent's reservations show the change. Outlasts a change of leader,
+    /// and returns the cluster with the latest one.
+    pub async fn wait(mut self, is_done: impl Fn(&[Reserved]) -> bool) -> Result<Cluster, Failure> {
         let name = self.before.agent.hostname.clone();
         let polling = async {
             let (mut interval, mut has_noted) = (INTERVALS.0, false);
@@ -123,7 +124,8 @@ impl Confirmation {
             let limit = humantime::format_duration(CONFIRMATION_TIMEOUT);
             let text = format!("Agent {name} has not confirmed the change within {limit}");
             Err(Kind::WaitExpired.because(text).and(CHECK))
-        })
+        })?;
+        Ok(self.cluster)
     }
 
     /// Returns the outcome once it is known. An error is that of a request to the master.
