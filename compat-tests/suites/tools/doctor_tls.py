@@ -7,6 +7,7 @@ import signal
 import socket
 import ssl
 import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
@@ -121,6 +122,25 @@ def test_a_proxy_without_a_master_is_still_no_leader(files, tmp_path):
             assert [one["id"] for one in json.loads(done.stdout)["findings"]] == ["no_leader"]
     finally:
         wake_and_close(listener)
+
+
+def test_a_tls_proxy_that_answers_502_is_still_no_leader(files, tmp_path):
+    class BadGateway(BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_error(502)
+
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(files / "certificate", files / "key")
+    with ThreadingHTTPServer(("127.0.0.1", 0), BadGateway) as proxy:
+        proxy.socket = context.wrap_socket(proxy.socket, server_side=True)
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        mesos = Mesos(tmp_path, f"127.0.0.1:{proxy.server_port}")
+        try:
+            done = run(mesos, f"mesos doctor -o json --ca {files}/ca")
+        finally:
+            proxy.shutdown()
+    assert done.returncode == 2, done
+    assert [one["id"] for one in json.loads(done.stdout)["findings"]] == ["no_leader"]
 
 
 def test_a_reload_warns_for_as_long_as_the_certificate_has_expired(start, files, tmp_path):

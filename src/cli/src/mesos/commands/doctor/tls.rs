@@ -8,9 +8,11 @@ use crate::mesos::client::Server;
 /// If TLS caused the failure, returns one that says so, and that does not count as unreachable.
 pub(super) async fn with_cause(master: &Server, failure: Failure) -> Failure {
     // A dying master, or a proxy without one, also closes connections. A handshake proves TLS.
+    // An HTTP status, such as a proxy's 502, proves that TLS works.
+    let was_closed = failure.is_transient() && failure.refusal.is_none();
     let cause = if failure.is_tls_refusal() {
         failure.to_string()
-    } else if !failure.is_transient() || !master.speaks_tls().await {
+    } else if !was_closed || !master.speaks_tls().await {
         return failure;
     } else if master.access.tls.is_none() {
         format!("{master} requires TLS: use --ca, and --cert and --key if it verifies clients")
