@@ -11,6 +11,7 @@ from harness.batch import Batch
 from harness.browser import chromium, window  # noqa: F401
 from harness.cluster import Cluster
 from harness.election import path, zookeeper  # noqa: F401
+from harness.operator import Operator
 from harness.own_cluster import OwnCluster
 from harness.v1_tasks import dev
 from harness.waiting import eventually
@@ -217,6 +218,23 @@ def test_old_data_shows_its_age_and_one_slow_answer_delays_no_other(own_master, 
     eventually(lambda: mode(window).startswith("live, health "), 60, interval=0.1)
     window.picture("old-health")
     assert window.run(header_height) == usual_height
+
+
+def test_a_broken_stream_does_not_bring_back_an_earlier_poll(own_master, schedulers, window):
+    master = own_master(max_operator_event_stream_subscribers=2)
+    other = Operator(master)
+    window.open(f"http://{master.address}/#/frameworks")
+    window.see("Completed frameworks")
+    assert mode(window) != "live"
+
+    other.connection.close()
+    window.see("live", 60)
+    schedulers(of=master, name="latecomer").subscribe()
+    window.see("latecomer")
+
+    master.kill()
+    window.see("The master does not answer")
+    assert "latecomer" in window.text()
 
 
 @pytest.fixture

@@ -1,7 +1,7 @@
 // The cluster as pages see it: tasks and frameworks from the shared event stream or else by polling, and the agents.
 import { call, fromAgent, master, session } from './api.js'
 import { apply, fromEndpoint, fromState } from './model.js'
-import { attempt, need, outdate, Pending, read, redraw, usesDataOf, want } from './sources.js'
+import { attempt, drop, need, outdate, Pending, read, redraw, usesDataOf, want } from './sources.js'
 
 const FLAGS_PAUSE = 60000
 const FIRST_WORD = 5000 // ms for which the stream is waited for
@@ -39,7 +39,11 @@ function hear({ data: { model, events } }) {
   const broke = streamed && model === null
   if (events) events.forEach((event) => apply(streamed, event))
   else streamed = model
-  if (streamed) preview = null
+  if (streamed) {
+    // What was read before the stream is older, and must not return when the stream breaks.
+    preview = null
+    drop('model')
+  }
   if (broke || (events?.some(({ type }) => !type.startsWith('TASK_')) && Date.now() - outdated > OUTDATE_PAUSE)) {
     outdated = Date.now()
     outdate()

@@ -99,6 +99,8 @@ export function part(draw) {
   return h('div', {}, problem && h('p', { class: 'bad' }, problem.message), made ?? (!problem && note('Loading…')))
 }
 
+export const drop = (key) => sources.delete(key)
+
 export function dropUnused() {
   for (const [key, { used }] of sources) if (Date.now() - used > UNUSED) sources.delete(key)
 }
