@@ -40,6 +40,7 @@ def test_the_replica_of_a_deactivated_agent_has_an_address_only_while_that_agent
     agent.kill()
     eventually(lambda: silent(site) == {"node1": False}, 60)
     assert shown() == (0, 0)
+    assert "TASK_RUNNING  unknown" in site.mesos("service show web")
     assert site.mesos.json("service list")[0]["healthy"] == 0
 
     agent.start(wait=False)

@@ -36,6 +36,9 @@ pub struct Task {
     /// Whether the v1 API lists it as completed, whatever its last state was.
     #[serde(skip)]
     pub is_completed: bool,
+    /// Filled in by `service show`: its agent is away, so its last health may be outdated.
+    #[serde(skip)]
+    pub is_out_of_contact: bool,
     /// Absent if it runs as its framework's user.
     #[serde(skip_serializing)]
     pub user: Option<String>,
@@ -181,6 +184,9 @@ impl Task {
     }
 
     pub fn health(&self) -> &'static str {
+        if self.is_out_of_contact {
+            return "unknown";
+        }
         health(self.statuses.last().and_then(|status| status.healthy))
     }
 }

@@ -6,6 +6,7 @@ mod import;
 mod stored_image;
 mod wait;
 
+use std::collections::HashSet;
 use std::fmt::Display;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -340,6 +341,7 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
     let summary = &service.summary;
     let mut snapshot = cluster.snapshot().await?;
     (cluster.master.mark_disconnected(&mut snapshot.agents)).await?;
+    mark_out_of_contact(&mut snapshot);
     let (tasks, mut ended_tasks): (Vec<_>, Vec<_>) = snapshot
         .tasks
         .iter()
@@ -386,4 +388,12 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
     ])?;
     task::table(tasks).section("Tasks", BRIEF, cluster.format)?;
     task::table(ended_tasks).section("Ended tasks", BRIEF, cluster.format)
+}
+
+fn mark_out_of_contact(snapshot: &mut Snapshot) {
+    let away = snapshot.agents.iter().filter(|agent| agent.is_away());
+    let away: HashSet<_> = away.map(|agent| &agent.id).collect();
+    for task in &mut snapshot.tasks {
+        task.is_out_of_contact = task.is_current() && away.contains(&task.slave_id);
+    }
 }
