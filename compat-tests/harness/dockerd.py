@@ -20,6 +20,8 @@ COMMAND = DIRECTORY / "docker"
 CALLS = DIRECTORY / "calls"
 IMAGE = "compat/busybox:1"
 BUSYBOX = "/bin/busybox"
+#: An image needs it for the libraries that this machine keeps outside the standard directories.
+LIBRARY_CACHE = "/etc/ld.so.cache"
 BRIDGE, ADDRESS = f"compat{os.getpid()}", "10.78.0.1/24"
 NEEDED = {"docker": "docker.io", "dockerd": "docker.io", "containerd": "containerd",
           "ip": "iproute2"}
@@ -81,7 +83,7 @@ def make_image(image=IMAGE, programs=(), trees=(), changes=(), socket=None, empt
         for program in subprocess.run([BUSYBOX, "--list"], capture_output=True, text=True, check=True).stdout.split():
             if program != "busybox":
                 (directory_of_programs / program).symlink_to("busybox")
-        needed = [str(program) for program in programs]
+        needed = [*map(str, programs), LIBRARY_CACHE] if programs else []
         for program in programs:
             needed += [word for word in subprocess.run(["ldd", program], capture_output=True, text=True).stdout.split() if word.startswith("/")]
         for path in sorted(set(needed)):

@@ -42,7 +42,7 @@ def make_files(directory: pathlib.Path) -> None:
     libraries = [word for word in subprocess.check_output(["ldd", SERVER], text=True).split() if word.startswith("/")]
     version = SERVER.parents[1]
     needed = [str(SERVER), *libraries, f"{version}/lib/plpgsql.so", f"/usr/share/postgresql/{version.name}/timezonesets/Default"]
-    needed += [dockerd.BUSYBOX, "/etc/passwd", "/etc/group"]
+    needed += [dockerd.BUSYBOX, dockerd.LIBRARY_CACHE, "/etc/passwd", "/etc/group"]
     files = {path: pathlib.Path(path).read_bytes() for path in needed} | {TEMPLATE: template.read_bytes()}
     entries: list[tuple[str, bytes, object]] = [(path[1:], tarfile.REGTYPE, content) for path, content in files.items()]
     entries += [(f"bin/{name}", tarfile.SYMTYPE, "busybox") for name in ("sh", "tar")]

@@ -48,7 +48,7 @@ def files_of_image() -> set[Path]:
     patterns = ["*", "timezonesets/*", "tsearch_data/*", "extension/plpgsql*"]
     data = [path for pattern in patterns for path in shared.glob(pattern) if path.is_file()]
     modules = [version / "lib" / name for name in ("plpgsql.so", "dict_snowball.so")]
-    return {*programs, *libraries, *data, *modules, Path(dockerd.BUSYBOX)}
+    return {*programs, *libraries, *data, *modules, *map(Path, (dockerd.BUSYBOX, dockerd.LIBRARY_CACHE))}
 
 
 def make_image(directory: Path) -> None:
