@@ -82,7 +82,9 @@ impl Coordinator {
         // A member with a new disk has forgotten its promise, but the last action that it copied
         // shows what the others promised. A lower proposal could win through a member that missed
         // those elections, and the first refusal of a write would then end the term.
-        let last = replica.action(replica.ending()).map_or(0, |action| action.promised);
+        // Position 0 holds only the NOP with which every member begins.
+        let last = replica.action(replica.ending()).filter(|action| action.position > 0);
+        let last = last.map_or(0, |action| action.promised);
         self.proposal = self.proposal.max(replica.promised()).max(last).saturating_add(1);
         self.stage = Stage::Promising(ImplicitPromises::default(), now + ELECTION_TIMEOUT);
         Coordinating::Ask(Request::Promise(PromiseRequest { proposal: self.proposal, position: None }))
