@@ -33,6 +33,13 @@ MEASURED = re.compile("uptime|_ms|_secs|_percent|_used|event_queue|image_pull|ca
 LOGGED = re.compile(r"^[IWEF]\d{4} .*\n|^Failed to synchronize with agent.*\n|^\[ \n(?:[ |\\]*-.*\n)*\]\n", re.M)
 
 
+def name_due_ends(tasks):
+    """After a restart, only our agent reports an end that it is about to send as forwarded."""
+    for task in tasks:
+        if task["state"] in TERMINAL:
+            task.setdefault("status_update_state", task["state"])
+
+
 class Twin:
     """One of the two: an agent, its master, a framework of that master whose updates are acknowledged."""
 
@@ -159,7 +166,10 @@ class Twin:
         for message in list(self.master.peer.inbox):
             name, body = message.name.rpartition(".")[2], decode(message.name, message.body)
             if name != "StatusUpdateMessage":
-                text = json.dumps(MessageToDict(body, preserving_proto_field_name=True))
+                fields = MessageToDict(body, preserving_proto_field_name=True)
+                if name == "ReregisterSlaveMessage" and type(self.agent) is not OurAgent:
+                    name_due_ends(fields.get("tasks", []))
+                text = json.dumps(fields)
                 found[name + (body.executor_id.value if name == "ExitedExecutorMessage" else "")] = self.essence(text)
         return found if type(self.agent) is OurAgent else found | self.omitted_exits()
 
