@@ -42,7 +42,7 @@ def test_each_build_uses_the_counts_of_its_own_killed_master(tmp_path):
         )
 
         program = checkout / printed.strip()
-        (code,) = program.parent.glob("deps/*.ll")
+        (code,) = program.parent.rglob("*.ll")
         assert '"function_entry_count", i64 777}' in code.read_text()
         assert b"LLVM_PROFILE_FILE" not in program.read_bytes()
 
