@@ -29,7 +29,8 @@ def issue(directory, name, days, issuer=None):
     if not (directory / f"{name}.key").exists():
         openssl(directory, f"ecparam -name prime256v1 -genkey -noout -out {name}.key")
     signer = f"-CA {issuer}.pem -CAkey {issuer}.key" if issuer else ""
-    openssl(directory, f"req -x509 -key {name}.key -days {days} -subj /CN={name} -out {name}.pem {signer}")
+    usage = "-addext keyUsage=digitalSignature,keyCertSign"
+    openssl(directory, f"req -x509 -key {name}.key -days {days} -subj /CN={name} -out {name}.pem {signer} {usage}")
     return (directory / f"{name}.pem").read_text()
 
 
