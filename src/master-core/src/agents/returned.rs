@@ -19,7 +19,7 @@ use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid};
 use crate::launches::{Report, is_completed};
 use crate::master::Master;
 use crate::records::ALLOCATOR;
-use crate::state::{Agent, AgentCapability, Origin, Task, add_to, is_terminal};
+use crate::state::{Agent, AgentCapability, Framework, Origin, Task, add_to, is_terminal};
 use crate::tasks::{MasterUpdate, is_over};
 use crate::timers::Timer;
 
@@ -192,6 +192,7 @@ impl Master {
             if unreachable { "Unreachable agent re-reregistered" } else { "Unknown agent reregistered" };
         for (id, tasks) in by_framework(tasks) {
             let Some(framework) = self.framework_mut(id) else { continue };
+            let announced: Vec<_> = tasks.iter().filter(|task| is_announced(framework, task)).collect();
             if !framework.unreachable_tasks.is_empty() || !framework.completed_tasks.is_empty() {
                 let back: BTreeSet<_> = tasks.iter().map(|task| &task.id).collect();
                 back.iter().for_each(|task| drop(framework.unreachable_tasks.remove(task)));
@@ -200,9 +201,7 @@ impl Master {
             if !framework.connected() {
                 continue;
             }
-            // An end must not overtake the earlier updates that the agent is about to send.
-            let is_in_order = |task: &&Arc<Task>| !is_terminal(task.state) || task.status_update_state().is_some_and(is_terminal);
-            for task in tasks.iter().filter(is_in_order) {
+            for task in announced {
                 let update = MasterUpdate::new(task.state, task_status::Reason::SlaveReregistered, message);
                 let update = self.latest_update(task, &update);
                 self.forward_own(id, update);
@@ -405,4 +404,17 @@ fn may_follow(new: ReportId, old: ReportId) -> bool {
 /// The runs of tasks that have one framework; agents list them so.
 fn by_framework(tasks: &[Arc<Task>]) -> impl Iterator<Item = (&FrameworkId, &[Arc<Task>])> {
     tasks.chunk_by(|a, b| a.framework_id == b.framework_id).filter_map(|run| Some((&run.first()?.framework_id, run)))
+}
+
+/// Whether the master reports a returning task's state itself. The agent sends every end anyway.
+///
+/// An end must not overtake the earlier updates. Nor may it concern a task that this leader has not
+/// given up: the framework may have used the ID again, and only the agent's copy has the UUID that
+/// marks it as a retry.
+fn is_announced(framework: &Framework, task: &Task) -> bool {
+    let was_given_up = || {
+        framework.unreachable_tasks.contains(&task.id)
+            || framework.completed_tasks.iter().any(|known| known.id == task.id)
+    };
+    !is_terminal(task.state) || task.status_update_state().is_some_and(is_terminal) && was_given_up()
 }
