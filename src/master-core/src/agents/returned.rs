@@ -16,7 +16,7 @@ use crate::Resources;
 use crate::effect::Effect;
 use crate::frameworks::update_message;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid};
-use crate::launches::{Report, is_completed};
+use crate::launches::{Report, is_completed, share_status};
 use crate::master::Master;
 use crate::records::ALLOCATOR;
 use crate::state::{Agent, AgentCapability, Framework, Origin, Task, add_to, is_terminal};
@@ -408,13 +408,13 @@ fn by_framework(tasks: &[Arc<Task>]) -> impl Iterator<Item = (&FrameworkId, &[Ar
 
 /// Whether the master reports a returning task's state itself. The agent sends every end anyway.
 ///
-/// An end must not overtake the earlier updates. Nor may it concern a task that this leader has not
-/// given up: the framework may have used the ID again, and only the agent's copy has the UUID that
-/// marks it as a retry.
+/// An end must not overtake the earlier updates. It must also be of the last launch with that ID that
+/// this leader has given up: only the agent's copy has the UUID that marks it as a retry.
 fn is_announced(framework: &Framework, task: &Task) -> bool {
     let was_given_up = || {
-        framework.unreachable_tasks.contains(&task.id)
-            || framework.completed_tasks.iter().any(|known| known.id == task.id)
+        let completed = || framework.completed_tasks.iter().filter(|known| known.id == task.id).last();
+        let last = framework.unreachable_tasks.get(&task.id).or_else(completed);
+        last.is_some_and(|last| share_status(last, task))
     };
     !is_terminal(task.state) || task.status_update_state().is_some_and(is_terminal) && was_given_up()
 }

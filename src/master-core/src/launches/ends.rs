@@ -80,14 +80,16 @@ fn uuids(task: &Task) -> impl Iterator<Item = &[u8]> {
     statuses.filter_map(|mut status| status.bytes(task_status::UUID))
 }
 
-/// Whether a report lists a task whose end was acknowledged, in whatever state. A shared status
-/// tells it from another task with its ID.
+/// A shared status tells two records of one task from two tasks with one ID.
+pub(crate) fn share_status(one: &Task, other: &Task) -> bool {
+    uuids(one).any(|uuid| uuids(other).any(|found| found == uuid))
+}
+
+/// Whether a report lists a task whose end was acknowledged, in whatever state.
 pub(crate) fn is_completed(framework: &Framework, task: &Task) -> bool {
-    framework.completed_tasks.iter().any(|known| {
-        known.id == task.id
-            && was_ended_by_agent(known)
-            && uuids(known).any(|uuid| uuids(task).any(|other| other == uuid))
-    })
+    let mut completed = framework.completed_tasks.iter();
+    completed
+        .any(|known| known.id == task.id && was_ended_by_agent(known) && share_status(known, task))
 }
 
 /// Whether an update without a listed task adds to one whose end was acknowledged. A later launch

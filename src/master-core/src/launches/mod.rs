@@ -37,7 +37,7 @@ use crate::agent_index::AgentIndex;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use crate::state::{BoundedMap, State, Task};
 
-pub(crate) use ends::{is_completed, keep_first_end};
+pub(crate) use ends::{is_completed, keep_first_end, share_status};
 pub(crate) use reports::Report;
 pub(crate) use updates::Subject;
 
