@@ -90,3 +90,8 @@ def java_11() -> pathlib.Path:
     """JAVA_HOME for programs that Java 17 breaks: JAVA11_HOME, the system's, or conda-forge's."""
     found = os.environ.get("JAVA11_HOME") or next(pathlib.Path("/usr/lib/jvm").glob("java-11-*"), None)
     return pathlib.Path(found) if found else conda_jdk(OPENJDK) / "lib/jvm"
+
+
+def java_for_spark() -> pathlib.Path:
+    """JAVA_HOME for Spark 3.5, which runs on Java 17 at most."""
+    return next(pathlib.Path("/usr/lib/jvm").glob("java-17-*"), None) or java_11()

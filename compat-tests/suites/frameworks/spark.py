@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from harness import http, java
+from harness import http, java, jvm_packages
 from harness.cluster import BIN_DIR, REPOSITORY, scratch
 from harness.failover import World
 from harness.long import long
@@ -44,7 +44,7 @@ def test_the_walk_through_of_the_documentation_ends_with_the_sum():
     here = {"$PWD/target/debug": BIN_DIR, "target/debug": BIN_DIR, "/tmp/mesos": directory, "5050": free_port(), "5051": free_port()}
     assert all(written in script for written in here)
     script = re.sub("|".join(map(re.escape, here)), lambda found: str(here[found.group()]), script)
-    environment = dict(os.environ, PATH=f"{spark.VENV / 'bin'}:{os.environ['PATH']}")
+    environment = dict(os.environ, PATH=f"{spark.VENV / 'bin'}:{os.environ['PATH']}", JAVA_HOME=str(jvm_packages.java_for_spark()))
     ran = subprocess.run(["bash", "-c", script], cwd=REPOSITORY, env=environment, capture_output=True, text=True, timeout=240)
     assert ran.returncode == 0, ran.stderr[-2000:] + (directory / "spark.log").read_text()[-4000:]
     (expected,) = [text for kind, text in blocks if kind == "text"]

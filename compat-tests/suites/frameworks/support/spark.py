@@ -2,6 +2,7 @@
 import shutil
 import subprocess
 
+from harness import jvm_packages
 from harness.cluster import CACHE, REPOSITORY, plain_environment, scratch
 from harness.java import LIBRARY
 
@@ -15,7 +16,7 @@ SUM = "sum 500000500000\n"
 
 def environment():
     return dict(plain_environment(), MESOS_NATIVE_JAVA_LIBRARY=str(LIBRARY), LIBPROCESS_IP="127.0.0.1", SPARK_LOCAL_IP="127.0.0.1",
-                PYSPARK_PYTHON=str(VENV / "bin/python"))
+                PYSPARK_PYTHON=str(VENV / "bin/python"), JAVA_HOME=str(jvm_packages.java_for_spark()))
 
 
 class Program:
@@ -52,7 +53,8 @@ class Program:
 
 
 def options(settings):
-    return [word for name, value in dict(SETTINGS, **settings).items() for word in ("--conf", f"{name}={value}")]
+    java = {"spark.executorEnv.JAVA_HOME": jvm_packages.java_for_spark()}
+    return [word for name, value in (SETTINGS | java | settings).items() for word in ("--conf", f"{name}={value}")]
 
 
 def application(master, program, *arguments, **settings):
