@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 
+from . import jvm_packages
 from .cluster import CACHE, REPOSITORY, plain_environment, scratch
 from .driver import Scheduler
 from .waiting import eventually
@@ -26,7 +27,9 @@ class MesosFramework(Scheduler):
         (self.directory / "logs").mkdir()
         host, port = master.address.split(":")
         options = dict(masterUrl=host, port=port, frameworkName=name, tasks=tasks, **options)
-        super().__init__(["node", "--no-deprecation", PROGRAM, json.dumps(options)],
+        # It needs one event in each piece of the response, and Node.js 26 joins the pieces.
+        node = jvm_packages.conda("nodejs", "20") / "bin/node"
+        super().__init__([node, "--no-deprecation", PROGRAM, json.dumps(options)],
                          dict(plain_environment(), NODE_PATH=str(MODULES)), cwd=self.directory)
 
     def call(self, method, *arguments):
