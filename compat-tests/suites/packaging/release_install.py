@@ -292,7 +292,7 @@ def test_the_image_runs_the_example_of_the_manual(release, build, network):
 def wheels(release, tmp_path_factory):
     """A virtual environment with both wheels."""
     directory = tmp_path_factory.mktemp("wheels")
-    output(sys.executable, "-m", "venv", directory)
+    output(os.path.realpath(sys.executable), "-m", "venv", directory)
     output(directory / "bin/pip", "install", "--no-compile", only(release, "mesos?native-*.whl"), only(release, "mesos_conformance-*.whl"))
     yield directory
     shutil.rmtree(directory)
@@ -312,7 +312,8 @@ MesosSchedulerDriver(PrintOffer(), mesos_pb2.FrameworkInfo(name="wheel", user="r
 
 
 def test_the_python_wheel_and_the_conformance_kit_work_with_the_installed_package(release, wheels, zookeeper):
-    python = [] if pathlib.Path(sys.base_prefix).is_relative_to("/usr") else [pathlib.Path(sys.base_prefix)]
+    prefix = pathlib.Path(sys.base_prefix).resolve()
+    python = [] if prefix.is_relative_to("/usr") else [prefix]
     with machines.boot("agent1", [release, wheels, *python], systemd=True) as machine:
         machine.run(f"dpkg --install --no-triggers '{native_deb(release)}'")
         start_cluster(machine)
