@@ -109,6 +109,12 @@ pub(super) fn follows_end(framework: &Framework, agent: &AgentId, update: &Statu
     })
 }
 
+/// The retry of a second end has the forwarded UUID too, but not the forwarded state.
+fn repeats_forwarded(task: &Task, update: &StatusUpdate) -> bool {
+    task.status_update_uuid() == Some(update.uuid())
+        && task.status_update_state() == Some(update.status.state())
+}
+
 /// Turns an agent's second end of a listed task into a copy of the first. It keeps its own UUID,
 /// because the framework may have missed the first, and must acknowledge one of them.
 pub(crate) fn keep_first_end(
@@ -123,7 +129,7 @@ pub(crate) fn keep_first_end(
     let ended = listed(state, agent, key).filter(|task| {
         is_agents_end
             && task.status_update_state().is_some_and(is_terminal)
-            && task.status_update_uuid() != Some(update.uuid())
+            && !repeats_forwarded(task, update)
             && was_ended_by_agent(task)
     });
     if let Some(first) = ended.and_then(|task| task.statuses().last()) {
