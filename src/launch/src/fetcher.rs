@@ -32,8 +32,9 @@ use crate::log::{self, Severity};
 use crate::{environment, error, info, warning};
 use volumes::Volumes;
 
-pub use archive::{is_archive, without_options};
-pub use uri::{basename, is_net, local_path};
+pub use archive::without_options;
+pub use stout::downloads::{basename, is_archive, is_net};
+pub use uri::local_path;
 
 /// Names the volumes that are further down in the sandbox, one a line. Archives may follow their links.
 pub const VOLUMES_VARIABLE: &str = "MESOS_VOLUME_PATHS";

@@ -30,7 +30,6 @@ pub mod identity;
 pub mod log;
 pub mod logrotate;
 pub mod machine;
-pub mod mesos_run;
 pub mod net;
 pub mod orphans;
 pub mod process_tree;

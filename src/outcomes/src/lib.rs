@@ -50,6 +50,7 @@
 //! * A job that runs much longer than the others hangs. A false `work_stalled` does not stop the
 //!   gate.
 
+pub mod amounts;
 mod baseline;
 mod check;
 pub mod declared;

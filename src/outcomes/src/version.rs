@@ -20,6 +20,8 @@ pub const IMPLICIT_VERSION_LABEL: &str = "mesos.run-implicit-version";
 pub const FAILED_VERSION_LABEL: &str = "mesos.run-failed-version";
 /// The label with a random ID of the process that subscribed last.
 pub const PROCESS_LABEL: &str = "mesos.run-process";
+/// The label of the frameworks that run from service files. Its value identifies the group.
+pub const GROUP_LABEL: &str = "mesos.run-group";
 
 /// What the labels of a service's framework say.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

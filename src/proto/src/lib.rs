@@ -8,6 +8,7 @@
 //! * [`message_set!`]: the messages that a process understands, or sends, as one type.
 //! * [`descriptor`]: the schema as tables, which the above read.
 //! * [`recordio`]: the framing of streams of messages. [`number`]: numbers in text, as it and flags read them.
+//! * [`offered`]: takes a task's resources out of an offer, for schedulers.
 //! * [`debug_string`]: protobuf's text format.
 //! * [`Writer`]: messages written field by field.
 //! * [`canonical`] and [`Fields`]: messages that are kept and read as their bytes.
@@ -23,6 +24,7 @@ pub mod json;
 mod message_set;
 mod name_index;
 pub mod number;
+pub mod offered;
 pub mod recordio;
 mod required;
 mod task_state;

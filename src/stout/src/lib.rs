@@ -11,12 +11,15 @@
 
 pub mod bytes;
 pub mod duration;
+pub mod downloads;
 pub mod flags;
+pub mod mesos_run;
 pub mod names;
 pub mod rate_limit;
 mod release;
 pub mod room;
 pub mod secrets;
+pub mod spans;
 pub mod strings;
 pub mod text;
 pub mod version;

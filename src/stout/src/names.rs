@@ -4,6 +4,8 @@ use proto::descriptor::{FieldDescriptor, Kind, Label, MessageDescriptor};
 use proto::json::Value;
 use strsim::levenshtein;
 
+const LONGEST_TYPO: usize = 1000;
+
 /// The one of `known` that is most like `name`, capital letters aside.
 pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let name = name.to_lowercase();
@@ -14,6 +16,10 @@ pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
 
 /// The nearest of those that `name` could be a typo, an abbreviation or a longer form of.
 pub fn similar<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    // The comparison takes seconds for a name of megabytes, and such a name is no typo.
+    if name.len() > LONGEST_TYPO {
+        return None;
+    }
     let typed = name.to_lowercase();
     let candidates = known
         .into_iter()
@@ -160,6 +166,11 @@ pub fn hint<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String 
     similar(name, known)
         .map(|nearest| format!("; did you mean '{nearest}'?"))
         .unwrap_or_default()
+}
+
+/// As in "1 replica" and "2 replicas".
+pub fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]

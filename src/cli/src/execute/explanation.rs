@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::task::Plan;
-use crate::mesos::commands::explain::{self, Query};
+use crate::mesos::cluster::explanation::{self, Query};
 
 /// The wait for an offer, counted from the subscription, after which the master is asked.
 const FIRST_WAIT: Duration = Duration::from_secs(5);
@@ -104,7 +104,7 @@ async fn keep_asking(
     sleep(FIRST_WAIT).await;
     let mut printed = None;
     loop {
-        let answer = explain::answer(&leader, credential.clone(), &query).await;
+        let answer = explanation::answer(&leader, credential.clone(), &query).await;
         if printed.as_ref() != Some(&answer.reasons) {
             logging::errln!("{}", answer.lines.join("\n"));
             if needs_reservation && !answer.reasons.is_empty() {

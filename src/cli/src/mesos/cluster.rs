@@ -4,10 +4,12 @@
 //! modules ask agents for what the master does not know.
 
 pub(super) mod diagnosis;
+pub(crate) mod explanation;
 pub(super) mod forgotten;
 pub(super) mod launch_phase;
 pub(super) mod launch_time;
 pub(super) mod names;
+pub(super) mod reserved;
 
 use std::collections::{HashMap, HashSet};
 

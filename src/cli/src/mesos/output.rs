@@ -14,6 +14,7 @@ use std::io::{IsTerminal as _, Write as _, stdout};
 
 use clap::builder::styling::{AnsiColor, Style};
 use serde::Serialize;
+pub use stout::names::counted;
 
 use super::Failure;
 use table::Table;
@@ -111,11 +112,6 @@ pub fn fields(fields: &[(&str, &dyn Display)]) -> Result<(), Failure> {
         }
     }
     Ok(())
-}
-
-/// `1 task`, `2 tasks`.
-pub fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 fn steers_terminal(letter: char) -> bool {

@@ -2,45 +2,38 @@
 //!
 //! ```text
 //!                 events                 inputs
-//!   master ◄──────────────► session ◄──────────────► scheduler, placement, backoff, template (pure)
+//!   master ◄──────────────► session ◄──────────────► service_core (pure)
 //!                  calls       │         effects
 //!                              ▼ reports
 //!                        job or service ──► the terminal
 //! ```
 //!
-//! Nothing is stored: a service's second start finds its framework in the master's lists ([`takeover`]).
-//! [`definition`] has the options and the tasks that they describe, and [`reporting`] what is printed.
-//! [`group`] runs the services of files in one process, and elects a leader among such processes.
+//! All decisions are in the crate `service-core`. A service's second start finds its framework in
+//! the master's [`lists`]. [`arguments`] and [`directory`] read definitions, and [`reporting`] has
+//! what is printed. [`group`] runs the services of files in one process, and elects a leader among
+//! such processes.
 //!
 //! Upstream: none.
 
-mod backoff;
-mod definition;
-#[cfg(test)]
-mod drain_tests;
-mod fresh;
+mod arguments;
+mod coalesced;
+pub mod directory;
 mod group;
 mod job;
-mod placement;
-mod pulls;
+pub mod lists;
 mod reporting;
-mod room;
-mod scheduler;
 mod service;
 mod session;
 mod shared_cluster;
 mod signals;
-mod takeover;
 mod torn_down;
-mod volume_claims;
 
 use std::time::{Duration, Instant};
 
-pub use self::definition::arguments::{self, Arguments, EPILOGUE};
-use self::definition::template::Template;
-pub use self::definition::{directory, file, task_labels};
-pub use self::group::{control, plan};
-pub use self::takeover::{Lists, Refusal};
+use service_core::takeover::Permissions;
+
+pub use self::arguments::{Arguments, EPILOGUE};
+pub use self::group::control;
 use super::cluster::{Cluster, follow_leader};
 use super::output::{Format, note};
 use super::settings::Settings;
@@ -63,8 +56,7 @@ pub async fn run(arguments: &Arguments, options: &Options) -> Result<u8, Failure
     }
 
     let words: Vec<_> = std::env::args_os().collect();
-    arguments.check_separator(&words).map_err(Failure::new)?;
-    arguments.validate().map_err(Failure::new)?;
+    let definition = arguments.definition(&words)?;
     if Arguments::repeats_port(&words) {
         note(
             "Warning: a task gets one $PORT, so only the last --port counts. For more, use --publish",
@@ -72,9 +64,13 @@ pub async fn run(arguments: &Arguments, options: &Options) -> Result<u8, Failure
     }
 
     let cluster = wait_for_master(Settings::new(options)?, options).await?;
-    match arguments.replicas {
-        Some(_) => service::run(cluster, arguments).await,
-        None => job::run(cluster, arguments, Template::new(arguments)).await,
+    let permissions = Permissions {
+        update: arguments.update,
+        force: arguments.force,
+    };
+    match definition.replicas {
+        Some(_) => service::run(cluster, &definition, permissions).await,
+        None => job::run(cluster, &definition, arguments.verbose).await,
     }
 }
 

@@ -107,7 +107,7 @@ fn image_user_note(config: &ContainerConfig) -> Option<String> {
     let task = config.task_info.as_ref()?;
     let image = config.docker.as_ref()?.manifest.as_ref()?.config.as_ref()?;
     let user = image.user().split(':').next()?;
-    if !launch::mesos_run::has_launched(task) || ["", "0", "root"].contains(&user) {
+    if !stout::mesos_run::has_launched(task) || ["", "0", "root"].contains(&user) {
         return None;
     }
 

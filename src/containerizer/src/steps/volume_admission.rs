@@ -34,7 +34,7 @@ pub struct TaskRequest {
 /// `mesos run` promises its tasks their volumes on every agent.
 pub fn is_promised(config: &ContainerConfig) -> bool {
     let task = config.task_info.as_ref();
-    task.is_some_and(launch::mesos_run::has_launched)
+    task.is_some_and(stout::mesos_run::has_launched)
 }
 
 /// Whether a container fails without a lasting volume.

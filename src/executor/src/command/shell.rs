@@ -227,7 +227,7 @@ impl Shell<'_> {
             user = Some((found.uid, found.gid));
             plan.launch_info.supplementary_groups.extend(found.groups);
         }
-        if launch::mesos_run::has_launched(task)
+        if stout::mesos_run::has_launched(task)
             && let Some(home) = home::set_default(&mut plan.launch_info)
         {
             // Command checks of a task without an image get the executor's variables.

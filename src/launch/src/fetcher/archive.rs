@@ -4,17 +4,12 @@ use std::fs::File;
 use std::path::Path;
 use std::process::Command;
 
+use stout::downloads::TAR;
+
 use super::libarchive::Reader;
 use super::volumes::Volumes;
 use crate::program::{self, Call};
 use crate::{info, warning};
-
-const TAR: [&str; 7] = [".tar", ".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz"];
-
-/// Whether [`extract`] unpacks a file with this name.
-pub fn is_archive(name: &str) -> bool {
-    TAR.iter().chain(&[".zip", ".gz"]).any(|ending| name.ends_with(ending))
-}
 
 /// Unpacks `source` into `directory` if its name says that it is packed; gives whether it does.
 /// A file that is only compressed gets `name`, without its directory and `.gz`. The cache has its own names for files.

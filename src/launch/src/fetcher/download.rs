@@ -8,7 +8,7 @@ use std::path::Path;
 
 use stout::Duration;
 
-use super::uri::{basename, is_net, local_path};
+use super::{basename, is_net, local_path};
 use crate::info;
 use crate::program::{Call, Output};
 

@@ -1,23 +1,6 @@
-//! What a URI says about itself: the name of its file, and its path if it is one of this host.
+//! The path of a URI that names a file of this host.
 //!
 //! Upstream: the static functions of `Fetcher` in `src/slave/containerizer/fetcher.cpp`.
-
-/// The name of the file that a URI becomes; the error says why it cannot be fetched.
-pub fn basename(uri: &str) -> Result<String, String> {
-    if uri.contains(['\\', '\'', '\0']) {
-        return Err("Illegal characters in URI".to_owned());
-    }
-    match uri.find("://") {
-        Some(index) if index > 1 => {
-            let path = uri.get(index + 3..).unwrap_or_default();
-            match path.find('/') {
-                Some(slash) if path.len() > slash + 1 => Ok(path.rsplit('/').next().unwrap_or_default().to_owned()),
-                _ => Err(format!("Malformed URI (missing path): {}", stout::secrets::uri(uri))),
-            }
-        }
-        _ => Ok(uri.trim_end_matches('/').rsplit('/').next().unwrap_or_default().to_owned()),
-    }
-}
 
 /// The path of a local file; nothing for a URI of another host.
 pub fn local_path(uri: &str, frameworks_home: Option<&str>) -> Result<Option<String>, String> {
@@ -42,25 +25,9 @@ pub fn local_path(uri: &str, frameworks_home: Option<&str>) -> Result<Option<Str
     }
 }
 
-/// Whether `curl` is asked for it.
-pub fn is_net(uri: &str) -> bool {
-    ["http://", "https://", "ftp://", "ftps://"].iter().any(|scheme| uri.starts_with(scheme))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    // upstream: FetcherTest.MalformedURI, FetcherTest.AbsoluteFilePath
-    #[test]
-    fn the_name_is_what_follows_the_last_slash() {
-        assert_eq!(basename("http://host/a/b.tgz"), Ok("b.tgz".to_owned()));
-        assert_eq!(basename("/a/b"), Ok("b".to_owned()));
-        assert_eq!(basename("b"), Ok("b".to_owned()));
-        assert_eq!(basename("lala://nope"), Err("Malformed URI (missing path): lala://nope".to_owned()));
-        assert_eq!(basename("http://host/"), Err("Malformed URI (missing path): http://host/".to_owned()));
-        assert_eq!(basename("/a/b'c"), Err("Illegal characters in URI".to_owned()));
-    }
 
     // upstream: FetcherTest.FileLocalhostURI, FetcherTest.RelativeFilePath
     #[test]

@@ -15,7 +15,6 @@ mod client;
 mod connection;
 mod event;
 mod masters;
-mod resources;
 mod subscriber;
 mod subscription;
 mod succession;
@@ -28,7 +27,8 @@ mod transport;
 pub use client::Client;
 pub use event::{Event, is_terminal};
 pub use proto::mesos::v1 as types;
-pub use resources::take_scalars;
+#[doc(inline)]
+pub use proto::offered::take_scalars;
 pub use subscriber::{Hooks, Permit, Permitting, Subscriber};
 pub use subscription::{Events, subscribe, subscribe_over};
 pub use transport::{Connecting, Socket, TlsTransport};

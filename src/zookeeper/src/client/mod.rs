@@ -155,6 +155,19 @@ impl Client {
         Ok(())
     }
 
+    /// Whether a client without a login may change the node, or the nodes below it.
+    pub async fn is_open(&self, path: &str) -> Result<bool, Error> {
+        let (acls, _) = self.up().await?.get_acl(path).await?;
+        let mut public = acls.iter().filter(|acl| acl.scheme() == "world");
+        Ok(public.any(|acl| !Permission::READ.has(acl.permission())))
+    }
+
+    /// Replaces the ACL of a node.
+    pub async fn set_acls(&self, path: &str, acls: &[Acl]) -> Result<(), Error> {
+        self.up().await?.set_acl(path, acls, None).await?;
+        Ok(())
+    }
+
     /// The names of the nodes below a node.
     pub async fn children(&self, path: &str) -> Result<Vec<String>, Error> {
         Ok(self.up().await?.list_children(path).await?)

@@ -1,11 +1,14 @@
 //! `mesos framework`.
 
-use super::reservation;
+use outcomes::version::GROUP_LABEL;
+
 use crate::mesos::Failure;
 use crate::mesos::client::Write;
 use crate::mesos::cluster::names::{self, Named as _};
+use crate::mesos::cluster::reserved;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{Framework, name_and_id};
+use crate::mesos::output::note;
 use crate::mesos::output::plan::{BRIEF, Preview, Touched};
 use crate::mesos::output::table::Table;
 use crate::mesos::output::time;
@@ -93,7 +96,7 @@ pub fn table<'a>(frameworks: impl IntoIterator<Item = &'a Framework>) -> Table {
 }
 
 fn held<'a>(snapshot: &'a Snapshot, framework: &'a Framework) -> Touched<'a> {
-    let reserved = snapshot.agents.iter().flat_map(reservation::of);
+    let reserved = snapshot.agents.iter().flat_map(reserved::of);
     Touched {
         frameworks: vec![framework],
         reservations: reserved
@@ -150,5 +153,15 @@ async fn teardown(cluster: &Cluster, typed: &str, preview: Preview) -> Result<()
     cluster.master.write(Write::Teardown(&framework.id)).await?;
     cluster
         .format
-        .done(&format!("Framework {name} is torn down."))
+        .done(&format!("Framework {name} is torn down."))?;
+
+    // The master forgets a teardown, so the files are the only lasting record of it.
+    let mut labels = framework.labels.iter();
+    if labels.any(|label| label.pair().0 == GROUP_LABEL) {
+        note(
+            "It ran from a service file. To end it for good, remove it from the files on every \
+             machine, and reload. Otherwise a later start or reload can start it again.",
+        );
+    }
+    Ok(())
 }

@@ -6,14 +6,12 @@ mod create;
 use outcomes::runbooks;
 use proto::mesos;
 use proto::mesos::offer::operation::Type;
-use resources::{Resource, Resources};
-use serde::Serialize;
-use serde_json::Value;
 
 use self::confirmation::Confirmation;
 use crate::mesos::client::{Read, Write};
 use crate::mesos::cluster::diagnosis::Diagnosis;
 use crate::mesos::cluster::names::{self, Named};
+use crate::mesos::cluster::reserved::{Reserved, of, overlaps, unallocated};
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::Agent;
 use crate::mesos::output::escaped;
@@ -91,100 +89,6 @@ pub struct Release {
     label: Vec<String>,
     #[command(flatten)]
     preview: Preview,
-}
-
-/// One reserved resource of an agent.
-#[derive(Clone, Serialize)]
-pub struct Reserved {
-    agent_id: String,
-    hostname: String,
-    pub role: String,
-    name: String,
-    amount: String,
-    dynamic: bool,
-    principal: String,
-    labels: Vec<String>,
-    volume: Option<String>,
-    pub in_use: bool,
-    #[serde(skip)]
-    resource: Resource,
-}
-
-impl Reserved {
-    pub fn is_volume(&self, id: &str, role: &str) -> bool {
-        self.volume.as_deref() == Some(id) && self.role == role
-    }
-}
-
-impl Named for Reserved {
-    const NOUN: &str = "volume";
-    fn id(&self) -> &str {
-        self.volume.as_deref().unwrap_or_default()
-    }
-    fn name(&self) -> &str {
-        self.id()
-    }
-    fn detail(&self) -> String {
-        format!("--agent={} --role={}", self.hostname, self.role)
-    }
-}
-
-fn unallocated(mut messages: Vec<mesos::Resource>) -> Resources {
-    resources::upgrade_resources(&mut messages);
-    Resources::from_proto(&messages).unallocated()
-}
-
-fn parsed<'a>(listed: impl Iterator<Item = &'a Value>) -> Resources {
-    unallocated(
-        listed
-            .flat_map(|one| proto::json::from_str(one.to_string().as_bytes()))
-            .collect(),
-    )
-}
-
-fn volume_id(resource: &Resource) -> Option<&String> {
-    Some(&resource.disk()?.persistence.as_ref()?.id)
-}
-
-/// Whether some of what is `used` comes out of `reserved`.
-fn overlaps(used: &Resources, reserved: &Resource) -> bool {
-    used.iter().any(|used| {
-        used.name() == reserved.name()
-            && used.reservations() == reserved.reservations()
-            && volume_id(used) == volume_id(reserved)
-    })
-}
-
-pub fn of(agent: &Agent) -> Vec<Reserved> {
-    let used = parsed(
-        agent
-            .used_resources_full
-            .iter()
-            .filter(|used| used.get("reservations").is_some()),
-    );
-    let describe = |resource: &Resource| {
-        let reservation = resource.reservations().last()?;
-        let labels = reservation.labels.iter().flat_map(|labels| &labels.labels);
-        Some(Reserved {
-            agent_id: agent.id.clone(),
-            hostname: agent.hostname.clone(),
-            role: reservation.role().to_owned(),
-            name: resource.name().to_string(),
-            amount: resource.value().to_string(),
-            dynamic: resource.is_dynamically_reserved(),
-            principal: reservation.principal().to_owned(),
-            labels: labels
-                .map(|label| format!("{}={}", label.key, label.value()))
-                .collect(),
-            volume: volume_id(resource).cloned(),
-            in_use: overlaps(&used, resource),
-            resource: resource.clone(),
-        })
-    };
-    parsed(agent.reserved_resources_full.values().flatten())
-        .iter()
-        .filter_map(describe)
-        .collect()
 }
 
 pub fn table(reservations: &[Reserved]) -> Table {

@@ -9,7 +9,8 @@ use super::terminal;
 use super::{Format, counted, note, say};
 use crate::mesos::cluster::Snapshot;
 use crate::mesos::cluster::names::{Named, Prefix};
-use crate::mesos::commands::reservation::{self, Reserved};
+use crate::mesos::cluster::reserved::{self, Reserved};
+use crate::mesos::commands::reservation;
 use crate::mesos::commands::{framework, task};
 use crate::mesos::model::{Agent, Framework, Task};
 use crate::mesos::output::{self};
@@ -122,7 +123,7 @@ impl<'a> Touched<'a> {
     pub fn agents(snapshot: &'a Snapshot, agents: &[&Agent]) -> Self {
         let ids: HashSet<_> = agents.iter().map(|agent| &agent.id).collect();
         Self {
-            reservations: agents.iter().copied().flat_map(reservation::of).collect(),
+            reservations: agents.iter().copied().flat_map(reserved::of).collect(),
             ..Self::tasks(snapshot, |task| ids.contains(&task.slave_id))
         }
     }
@@ -140,7 +141,7 @@ impl<'a> Touched<'a> {
             reservations: snapshot
                 .agents
                 .iter()
-                .flat_map(reservation::of)
+                .flat_map(reserved::of)
                 .filter(|reserved| within(&reserved.role))
                 .collect(),
             ..Self::tasks(snapshot, |task| within(&task.role))

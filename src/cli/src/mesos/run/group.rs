@@ -6,20 +6,16 @@
 //!                          └────────► records (memory, ZooKeeper) ◄┘
 //! ```
 //!
-//! [`rules`] decides what a process may do with a service, [`lease`] for how long it leads, and
-//! [`plan`] what a reload would change. Those three are pure. A process without an election is a
-//! group of one, whose start counts as a reload.
+//! [`service_core::group`] has the decisions. [`election`] and [`place`] talk to ZooKeeper, and
+//! [`control`] receives the requests to reload.
 
 pub mod control;
 mod election;
-mod lease;
+mod hangups;
 mod member;
-pub mod plan;
+mod place;
 mod records;
-mod rules;
 mod supervisor;
-#[cfg(test)]
-mod tests;
 
 use std::convert::Infallible;
 use std::path::Path;
@@ -31,30 +27,27 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tokio::sync::watch;
 use tokio::task::LocalSet;
 use tokio::time::timeout;
-use zookeeper::{Url, UrlError};
+use zookeeper::Url;
 
 use self::control::Reloads;
 pub use self::election::Leadership;
 pub use self::member::Member;
 use self::records::Records;
-use self::supervisor::Supervisor;
-use super::definition::directory::{self, Definitions};
+use self::supervisor::{Files, Supervisor};
 use super::reporting::service_log::Log;
 use super::shared_cluster::SharedCluster;
 use super::signals::Signals;
-use super::{Arguments, wait_for_master};
+use super::{Arguments, directory, wait_for_master};
 use crate::mesos::settings::Settings;
 use crate::mesos::settings::options::Options;
 use crate::mesos::{Failure, Kind};
 
-/// The label of the frameworks that run from files. Its value identifies the group.
-pub const GROUP_LABEL: &str = "mesos.run-group";
 /// How long a reload waits for a master, or for the result of an election.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(30);
 
 struct Process<'a> {
     path: &'a Path,
-    definitions: Definitions,
+    files: Files,
     reloads: Reloads,
     /// Kept here so that a signal can end it.
     leadership: Option<Arc<Leadership>>,
@@ -65,14 +58,15 @@ pub async fn run(path: &Path, arguments: &Arguments, options: &Options) -> Resul
     let mut process = Process {
         path,
         reloads: Reloads::listen(arguments.control.as_deref())?,
-        definitions: directory::load(path)?,
+        files: Files::default(),
         leadership: None,
     };
-    let election = arguments.election.as_deref().map(Url::for_election);
-    let election = election.transpose().map_err(|error| match error {
-        UrlError::Other(_) => Failure::new("--election: the URL must start with zk://"),
-        error => Failure::new(format!("--election: {error}")),
-    })?;
+    process.files.replace(directory::load(path)?);
+    let election = arguments
+        .election
+        .as_deref()
+        .map(place::parse)
+        .transpose()?;
 
     // Each service has two connections.
     if let Ok((_, most)) = getrlimit(Resource::RLIMIT_NOFILE) {
@@ -90,7 +84,7 @@ pub async fn run(path: &Path, arguments: &Arguments, options: &Options) -> Resul
     if let Some(leadership) = process.leadership {
         leadership.resign().await;
     }
-    Log::default().line("Stopped. The replicas keep running");
+    Log::default().line("Stopped. Any replicas keep running");
     result
 }
 
@@ -105,7 +99,7 @@ impl Process<'_> {
             match url {
                 Some(url) => self.take_part(&url, cluster).await,
                 None => {
-                    let records = Records::in_memory(&self.definitions);
+                    let records = Records::in_memory(&self.files.current);
                     let group = uuid::Uuid::new_v4().to_string();
                     self.lead(Supervisor::new(cluster, group, records)).await
                 }
@@ -125,13 +119,14 @@ impl Process<'_> {
         loop {
             let (standing_by, is_standby) = watch::channel(false);
             let leadership = tokio::select! {
-                elected = election::campaign(url, &standing_by) => Arc::new(elected?),
+                elected = election::campaign(url, &standing_by, &cluster) => Arc::new(elected?),
                 never = self.stand_by(is_standby) => match never {},
             };
             self.leadership = Some(leadership.clone());
             Log::default().line("Elected as the leader");
 
             let term = async {
+                leadership.close_nodes(url).await;
                 let records = Records::in_zookeeper(leadership.clone()).await?;
                 let group = url.node().to_owned();
                 let supervisor = Supervisor::new(cluster.clone(), group, records);
@@ -140,6 +135,7 @@ impl Process<'_> {
             let cause = tokio::select! {
                 biased;
                 cause = leadership.keep() => cause,
+                cause = leadership.make_way(&cluster) => cause,
                 Err(failure) = term => match leadership.is_valid() {
                     true => return Err(failure),
                     false => failure.to_string(),
@@ -155,12 +151,12 @@ impl Process<'_> {
     }
 
     async fn lead(&mut self, mut supervisor: Supervisor) -> Result<Infallible, Failure> {
-        supervisor.start(&self.definitions);
+        supervisor.start(&self.files);
         loop {
             self.reloads.wait().await;
             let request = self.reloads.take();
             let result = match directory::load(self.path) {
-                Ok(files) => supervisor.reload(files, &mut self.definitions).await,
+                Ok(read) => supervisor.reload(read, &mut self.files).await,
                 Err(failure) => Err(failure.and("Nothing was applied")),
             };
             request.answer(result).await;
@@ -183,7 +179,7 @@ impl Process<'_> {
     }
 
     fn read_as_standby(&mut self) -> Result<String, Failure> {
-        self.definitions = directory::load(self.path)?;
+        self.files.replace(directory::load(self.path)?);
         Ok("This standby has read the files. Only a reload of the leader applies them".to_owned())
     }
 }

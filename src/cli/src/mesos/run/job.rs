@@ -4,20 +4,21 @@ use std::time::Duration;
 
 use mesos_sdk::v1::types::task_status::Reason;
 use mesos_sdk::v1::types::{TaskState, TaskStatus};
+use service_core::{Definition, volume_claims};
 use tokio::time::timeout;
 
-use super::definition::template::Template;
-use super::definition::uris;
 use super::reporting::streams::Streams;
 use super::reporting::{input, messages};
-use super::scheduler::{Goal, Input, Phase, Report, Start};
 use super::session::{Context, Session, framework_info};
 use super::signals::Signals;
-use super::{Arguments, takeover, torn_down, volume_claims};
+use super::{lists, torn_down};
 use crate::exit_status;
 use crate::mesos::cluster::Cluster;
 use crate::mesos::output::{escaped, note};
 use crate::mesos::{Failure, Kind};
+use service_core::definition::uris;
+use service_core::scheduler::{Goal, Input, Phase, Report, Start};
+use service_core::template::Template;
 
 /// The task survives a broken connection for this long, and a killed `mesos run` no longer.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -33,7 +34,8 @@ const AGENT_PASSWORD_HINT: &str = "To read output, the principal needs a passwor
     put it under [agent] in the settings file, and omit --principal";
 
 struct Job<'a> {
-    arguments: &'a Arguments,
+    definition: &'a Definition,
+    is_verbose: bool,
     session: Session,
     streams: Streams,
     has_started: bool,
@@ -44,22 +46,23 @@ struct Job<'a> {
 
 pub async fn run(
     mut cluster: Cluster,
-    arguments: &Arguments,
-    template: Template,
+    definition: &Definition,
+    is_verbose: bool,
 ) -> Result<u8, Failure> {
-    check_volumes(&cluster, arguments).await?;
-    torn_down::wait_for_replicas(&mut cluster, arguments).await?;
+    await_volumes(&mut cluster, definition).await?;
 
     let mut signals = Signals::new()?;
     let has_warned = input::warn_if_present();
     // No service can have this name.
-    let name = format!("run:{}", template.name);
-    let framework = framework_info(&cluster, arguments, name, FAILOVER_TIMEOUT)?;
+    let name = format!("run:{}", definition.name);
+    let framework = framework_info(&cluster, definition, name, FAILOVER_TIMEOUT)?;
     let context = Context::alone(cluster).await?;
+    let template = Template::new(definition).into();
     let mut job = Job {
-        arguments,
+        definition,
+        is_verbose,
         session: Session::start(context, framework, Goal::Once, template, Start::default())?,
-        streams: Streams::new(arguments.verbose),
+        streams: Streams::new(is_verbose),
         has_started: false,
         is_framework_removed: false,
         is_output_incomplete: false,
@@ -100,19 +103,17 @@ pub async fn run(
     result
 }
 
-/// The task would wait for a service's volume, and then keep a replica from starting.
-async fn check_volumes(cluster: &Cluster, arguments: &Arguments) -> Result<(), Failure> {
-    if !arguments.is_pinned() {
+async fn await_volumes(cluster: &mut Cluster, definition: &Definition) -> Result<(), Failure> {
+    if !definition.is_pinned() {
         return Ok(());
     }
 
-    let listed: takeover::Response = cluster.master.get("/master/frameworks").await?;
-    match volume_claims::conflict(arguments, None, &listed.frameworks) {
-        Some(conflict) => Err(Failure::new(escaped(&format!(
-            "Cannot start the task: {conflict}"
-        )))),
-        None => Ok(()),
-    }
+    // The task would wait for a service's volume, and then keep a replica from starting.
+    let lists = lists::read(cluster).await?;
+    volume_claims::check_conflict(definition, None, &lists.frameworks)
+        .map_err(|conflict| Failure::new(escaped(&format!("Cannot start the task: {conflict}"))))?;
+    torn_down::wait_for_replicas(cluster, definition, &lists).await;
+    Ok(())
 }
 
 impl Job<'_> {
@@ -146,7 +147,7 @@ impl Job<'_> {
 
     async fn kill(&mut self, signals: &mut Signals) {
         self.session.decide(Input::Interrupt);
-        let limit = KILL_TIMEOUT + self.arguments.grace_period.unwrap_or_default();
+        let limit = KILL_TIMEOUT + self.definition.grace_period.unwrap_or_default();
 
         // However this ends, the teardown follows.
         tokio::select! {
@@ -158,8 +159,7 @@ impl Job<'_> {
     fn show(&mut self, report: Report) {
         match report {
             Report::Changed(task) => {
-                if self.arguments.verbose || !task.ports.is_empty() && task.phase == Phase::Running
-                {
+                if self.is_verbose || !task.ports.is_empty() && task.phase == Phase::Running {
                     note(&messages::state(&task));
                 }
                 if task.phase == Phase::Running {
@@ -232,13 +232,13 @@ impl Job<'_> {
                     status.task_id.value
                 ));
             }
-        } else if matches!(&self.arguments.command[..], [word] if word.contains(' '))
-            && self.arguments.program().is_some()
+        } else if matches!(&self.definition.command[..], [word] if word.contains(' '))
+            && self.definition.program().is_some()
         {
             note(
                 "The command runs without a shell. For a script, use: mesos run -- sh -c 'SCRIPT'",
             );
-        } else if let Some(program) = self.arguments.program() {
+        } else if let Some(program) = self.definition.program() {
             self.explain_failed_exec(program);
         }
         if status.reason() == Reason::ContainerLimitationMemory {
@@ -251,9 +251,9 @@ impl Job<'_> {
     fn explain_failed_exec(&self, program: &str) {
         let streams = &self.streams;
         if streams.reports_failed_exec(program, "No such file") {
-            note(&messages::missing_program(program, self.arguments));
+            note(&messages::missing_program(program, self.definition));
         } else if streams.reports_failed_exec(program, "Permission denied")
-            && uris::has_archive(&self.arguments.uri)
+            && uris::has_archive(&self.definition.uri)
         {
             note(&messages::unpacked_program(program));
         }

@@ -1,26 +1,24 @@
 //! `mesos run --replicas`: finds or creates the service's framework, and logs what happens to its replicas.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use mesos_sdk::v1::Event;
-use mesos_sdk::v1::types::{FrameworkId, FrameworkInfo, Labels};
-use outcomes::declared;
-use outcomes::version::{FAILED_VERSION_LABEL, IMPLICIT_VERSION_LABEL, PROCESS_LABEL};
+use mesos_sdk::v1::types::{FrameworkId, Labels};
+use service_core::Definition;
+use service_core::lists::{Agent, Framework};
+use service_core::scheduler::{Goal, Input, Start};
+use service_core::startup::{self, Claim, Decision, Origin, Subscription};
+use service_core::takeover::{Permissions, Refusal};
+use service_core::template::Template;
 use tokio::time::sleep;
 
-use super::definition::template::Template;
-use super::definition::version::{self, label};
-use super::group::{GROUP_LABEL, Member};
-use super::reporting::input;
-use super::reporting::service_log;
-use super::scheduler::{Goal, Input, Start, Task, Update};
+use super::group::Member;
+use super::reporting::{input, service_log};
 use super::session::{Context, Session, framework_info};
 use super::signals::Signals;
-use super::takeover::{self, Listed, Lists, Refusal};
-use super::{Arguments, room, torn_down, volume_claims};
+use super::torn_down;
 use crate::mesos::Failure;
 use crate::mesos::cluster::Cluster;
-use crate::mesos::model;
 use crate::mesos::output::{counted, escaped, note};
 
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(365 * 86_400);
@@ -30,23 +28,11 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub struct Service<'a> {
     context: Context,
-    arguments: &'a Arguments,
+    core: startup::Service,
     /// Set for a service of a file.
     member: Option<&'a Member>,
-    template: Template,
-    replicas: usize,
     /// Unknown until the session has started.
     live_replicas: Option<usize>,
-}
-
-/// The framework that a service subscribes as.
-pub enum Choice {
-    New,
-    Existing(Box<Listed>),
-    /// The ID of the service's framework, which the master does not list.
-    Unlisted(String),
-    /// None, because this one now belongs to another process.
-    Leave(Box<Listed>),
 }
 
 pub enum End {
@@ -54,17 +40,22 @@ pub enum End {
     /// Another framework with the name or a volume appeared before the first launch.
     NameLost,
     /// Another process has taken over this framework.
-    Displaced(Box<Listed>),
+    Displaced(Box<Framework>),
 }
 
-pub async fn run(cluster: Cluster, arguments: &Arguments) -> Result<u8, Failure> {
+pub async fn run(
+    cluster: Cluster,
+    definition: &Definition,
+    permissions: Permissions,
+) -> Result<u8, Failure> {
     let mut signals = Signals::new()?;
     input::warn_if_present();
 
     let context = Context::alone(cluster).await?;
     let log = context.log.clone();
-    let mut service = Service::new(context, arguments, None);
-    let name = service.template.name.clone();
+    let template = Template::new(definition).into();
+    let mut service = Service::new(context, template, Origin::CommandLine(permissions), None);
+    let name = &definition.name;
     loop {
         tokio::select! {
             end = service.supervise() => match end? {
@@ -96,105 +87,98 @@ pub async fn run(cluster: Cluster, arguments: &Arguments) -> Result<u8, Failure>
 }
 
 impl<'a> Service<'a> {
-    pub fn new(context: Context, arguments: &'a Arguments, member: Option<&'a Member>) -> Self {
+    pub fn new(
+        context: Context,
+        template: Arc<Template>,
+        origin: Origin,
+        member: Option<&'a Member>,
+    ) -> Self {
         Self {
+            core: startup::Service {
+                template,
+                origin,
+                principal: context.cluster.principal(),
+                process: uuid::Uuid::new_v4().to_string(),
+            },
             context,
-            arguments,
             member,
-            template: Template::new(arguments),
-            replicas: arguments.replicas.unwrap_or(1).into(),
             live_replicas: None,
         }
     }
 
+    fn definition(&self) -> &Definition {
+        &self.core.template.definition
+    }
+
     pub async fn supervise(&mut self) -> Result<End, Failure> {
-        let log = self.context.log.clone();
-        let name = self.template.name.clone();
-        let mut framework = framework_info(
-            &self.context.cluster.cluster(),
-            self.arguments,
-            name.clone(),
-            FAILOVER_TIMEOUT,
-        )?;
-        let process = uuid::Uuid::new_v4().to_string();
-        let mut labels = version::labels(self.arguments);
-        labels.push(label(PROCESS_LABEL, &process));
-        labels.push(label(&declared::framework_key(&name), self.replicas));
-        labels.extend(volume_claims::labels(self.arguments));
-        labels.extend(self.member.map(|one| label(GROUP_LABEL, one.group_id())));
-        framework.labels = Some(Labels { labels });
+        let (cluster, definition) = (&self.context.cluster, self.definition());
+        let name = definition.name.clone();
+        let mut framework = framework_info(&cluster.cluster(), definition, name, FAILOVER_TIMEOUT)?;
 
-        let agent_timeout = self.context.cluster.agent_timeout().await;
-        let mut start = match self.await_choice(&framework).await? {
-            (Choice::New, _) => Start::default(),
-            (Choice::Existing(found), tasks) => self.adopt(*found, tasks, &mut framework),
-            (Choice::Unlisted(id), _) => {
-                framework.id = Some(FrameworkId { value: id });
-                Start {
-                    update: Update::Idle,
-                    ..Start::default()
-                }
-            }
-            (Choice::Leave(found), _) => return Ok(End::Displaced(found)),
+        let subscription = match self.await_decision().await? {
+            Ok(subscription) => subscription,
+            Err(end) => return Ok(end),
         };
-        start.agent_timeout = agent_timeout;
-        torn_down::wait_for_replicas(&mut self.context.cluster.cluster(), self.arguments).await?;
+        framework.id = subscription.framework_id.map(|value| FrameworkId { value });
+        framework.user = subscription.user.unwrap_or(framework.user);
+        framework.labels = Some(Labels {
+            labels: subscription.labels,
+        });
 
-        let update = start.update;
-        let owns_name = framework.id.is_some();
-        if owns_name {
-            log.line(&format!(
-                "Taking over service {name} with {}",
-                counted(start.tasks.len(), "replica")
-            ));
-        } else {
-            log.line(&format!(
-                "Starting service {name} with {}",
-                counted(self.replicas, "replica")
-            ));
-        }
-        if !start.tasks.is_empty() && self.arguments.has_latest_image() && !self.arguments.pull {
-            log.line("New replicas use the agents' stored image. For a new build, use a new tag");
-        }
-
-        let goal = Goal::Replicas(self.replicas);
+        let (update, owns_name) = (subscription.start.update, framework.id.is_some());
+        self.announce(owns_name, subscription.start.tasks.len());
+        let (goal, template) = (
+            Goal::Replicas(definition.replicas()),
+            self.core.template.clone(),
+        );
         let mut session = Session::start(
             self.context.clone(),
             framework,
             goal,
-            self.template.clone(),
-            start,
+            template,
+            subscription.start,
         )?;
-        service_log::explain_old_replicas(&log, update, session.scheduler.old_count());
+        service_log::explain_old_replicas(&self.context.log, update, session.scheduler.old_count());
 
         // The master's error alone proves no successor: a late SUBSCRIBE of this process causes the
         // same one. And a displaced process may first notice that a call is refused.
-        match self.follow(&mut session, &process, owns_name).await {
+        match self.follow(&mut session, owns_name).await {
             Err(failure) => {
-                let successor = self.successor(&session.framework_id, &process).await;
+                let successor = self.successor(&session.framework_id).await;
                 successor.map(End::Displaced).ok_or(failure)
             }
             end => end,
         }
     }
 
-    async fn follow(
-        &mut self,
-        session: &mut Session,
-        process: &str,
-        mut owns_name: bool,
-    ) -> Result<End, Failure> {
+    fn announce(&self, is_takeover: bool, inherited: usize) {
+        let (log, definition) = (&self.context.log, self.definition());
+        let (verb, count) = match is_takeover {
+            true => ("Taking over", inherited),
+            false => ("Starting", definition.replicas()),
+        };
+        let replicas = counted(count, "replica");
+        log.line(&format!(
+            "{verb} service {} with {replicas}",
+            definition.name
+        ));
+        if inherited > 0 && definition.has_latest_image() && !definition.pull {
+            log.line("New replicas use the agents' stored image. For a new build, use a new tag");
+        }
+    }
+
+    async fn follow(&mut self, session: &mut Session, mut owns_name: bool) -> Result<End, Failure> {
         let mut has_warned = false;
         while let Some(input) = session.receive().await? {
-            if let Input::Event(Event::Update(status)) = &input
-                && self.is_foreign(&status.task_id.value)
+            if let Input::Update(status) = &input
+                && self.core.is_foreign(&status.task_id.value)
             {
                 if !std::mem::replace(&mut has_warned, true) {
                     self.warn_of_foreign_task(&status.task_id.value);
                 }
                 continue;
             }
-            if !owns_name && matches!(input, Input::Event(Event::Offers(_))) {
+            if !owns_name && matches!(input, Input::Offers(_)) {
                 let claim = self.claim_name(&session.framework_id).await;
                 owns_name = matches!(claim, Ok(true));
                 if !owns_name {
@@ -206,13 +190,13 @@ impl<'a> Service<'a> {
             // This comes before the scheduler sees an offer, so the ID is stored before any launch.
             if let Some(member) = self.member
                 && owns_name
-                && matches!(input, Input::Event(Event::Subscribed(_) | Event::Offers(_)))
+                && matches!(input, Input::Subscribed | Input::Offers(_))
             {
                 member.store_id(&session.framework_id).await?;
             }
             // Subscribing again would take the framework from a process that was started meanwhile.
-            if matches!(input, Input::Event(Event::Disconnected(_))) {
-                let successor = self.successor(&session.framework_id, process);
+            if matches!(input, Input::Disconnected) {
+                let successor = self.successor(&session.framework_id);
                 if let Some(other) = session.events.pause_during(successor).await {
                     return Ok(End::Displaced(other));
                 }
@@ -222,23 +206,10 @@ impl<'a> Service<'a> {
             self.live_replicas = Some(session.scheduler.live().count());
             while let Some(report) = session.execute().await? {
                 let healthy = session.scheduler.healthy_count();
-                service_log::show(
-                    &self.context.log,
-                    report,
-                    &self.template,
-                    healthy,
-                    self.replicas,
-                );
+                service_log::show(&self.context.log, report, &self.core.template, healthy);
             }
         }
         Ok(End::TornDown)
-    }
-
-    /// A record in ZooKeeper can name another's framework while the master does not list it.
-    /// The scheduler must not see that framework's tasks, because it would replace them.
-    fn is_foreign(&self, task_id: &str) -> bool {
-        let name = task_id.rsplit_once('.').map(|(name, _)| name);
-        self.member.is_some() && name != Some(&self.template.name)
     }
 
     fn warn_of_foreign_task(&self, task_id: &str) {
@@ -249,109 +220,40 @@ impl<'a> Service<'a> {
     }
 
     /// The framework, if the master lists another process as its scheduler.
-    async fn successor(&self, own_id: &str, process: &str) -> Option<Box<Listed>> {
+    async fn successor(&self, own_id: &str) -> Option<Box<Framework>> {
         let lists = self.context.cluster.lists().await.ok()?;
-        takeover::successor(lists.namesakes(&self.template.name), own_id, process).map(Box::new)
+        self.core.successor(&lists, own_id).cloned().map(Box::new)
     }
 
-    /// Gives `framework` the ID and user of `found`, and the labels that outlast a process.
-    fn adopt(&self, found: Listed, tasks: Vec<Task>, framework: &mut FrameworkInfo) -> Start {
-        let labels = &mut framework.labels.get_or_insert_default().labels;
-        let versions = found.versions().unwrap_or_default();
-        labels.push(label(IMPLICIT_VERSION_LABEL, &versions.implicit));
-
-        let begins_update = versions.current != self.template.version;
-        let update = if versions.has_failed && !begins_update {
-            labels.push(label(FAILED_VERSION_LABEL, &self.template.version));
-            Update::Failed
-        } else if begins_update && tasks.is_empty() {
-            // No old replica will begin this update, but a failure must still be recorded.
-            Update::Rolling
-        } else if self.arguments.update {
-            Update::Idle
-        } else {
-            Update::Off
-        };
-
-        // A rollback must not fail because a replica of the good version ends meanwhile.
-        let earlier = found.tasks.iter().filter(|_| begins_update);
-        let checked = found
-            .tasks
-            .iter()
-            .filter(|task| task.health_check.is_present());
-
-        framework.id = Some(FrameworkId { value: found.id });
-        framework.user = found.user;
-        Start {
-            earlier: earlier.map(|task| task.id.clone()).collect(),
-            checked: checked.map(|task| task.id.clone()).collect(),
-            tasks,
-            implicit_version: Some(versions.implicit),
-            update,
-            agent_timeout: None,
-        }
-    }
-
-    fn choose(&self, lists: &Lists, framework: &FrameworkInfo) -> Result<Choice, Refusal> {
-        if let Some(member) = self.member {
-            return member.choose(lists);
-        }
-
-        let name = &framework.name;
-        let found = takeover::choose(lists.namesakes(name), framework, self.arguments)?;
-        match volume_claims::conflict(self.arguments, found.as_ref(), lists.others(name)) {
-            Some(conflict) => Err(Refusal::Volume(conflict)),
-            None => Ok(found.map(Box::new).map_or(Choice::New, Choice::Existing)),
-        }
-    }
-
-    /// Waits until the master's lists can be trusted. Also returns the framework's replicas.
-    async fn await_choice(
-        &self,
-        framework: &FrameworkInfo,
-    ) -> Result<(Choice, Vec<Task>), Failure> {
-        let log = &self.context.log;
+    /// Reads the master's lists until the service may subscribe, or its attempt has ended.
+    async fn await_decision(&self) -> Result<Result<Subscription, End>, Failure> {
+        let cluster = &self.context.cluster;
+        let agent_timeout = cluster.agent_timeout().await;
         let started = Instant::now();
         let mut has_reported = false;
         loop {
-            let lists = self.context.cluster.lists().await?;
-            let choice = match self.choose(&lists, framework) {
-                Ok(choice) => choice,
-                Err(Refusal::Connected(_) | Refusal::Ambiguous(_) | Refusal::Volume(_))
-                    if started.elapsed() < DISCONNECTION_TIMEOUT =>
-                {
-                    sleep(POLL_INTERVAL).await;
-                    continue;
+            let lists = cluster.lists().await?;
+            let record = self.member.and_then(Member::record);
+            match self.core.decide(&lists, record.as_ref()) {
+                Ok(Decision::Subscribe(mut subscription)) => {
+                    torn_down::wait_for_replicas(&cluster.cluster(), self.definition(), &lists)
+                        .await;
+                    subscription.start = Start {
+                        agent_timeout,
+                        history: self.member.map(Member::history).unwrap_or_default(),
+                        ..subscription.start
+                    };
+                    return Ok(Ok(subscription));
                 }
-                Err(Refusal::NotPermitted(reason)) => return Err(Failure::new(reason)),
-                Err(refusal) => {
-                    return Err(Failure::new(escaped(&format!(
-                        "Cannot start service {}: {refusal}",
-                        framework.name
-                    ))));
+                Ok(Decision::Leave(found)) => return Ok(Err(End::Displaced(found.clone().into()))),
+                Ok(Decision::Await(agents)) => {
+                    if !std::mem::replace(&mut has_reported, true) {
+                        self.report_wait(&agents);
+                    }
                 }
-            };
-
-            let listed = match &choice {
-                Choice::Existing(found) => &found.tasks[..],
-                _ => &[],
-            };
-            let tasks: Vec<_> = listed
-                .iter()
-                .filter(|task| task.state.is_active() && !self.is_foreign(&task.id))
-                .map(|task| inherit(task, &lists))
-                .collect();
-            let absent = lists.recovering_agents();
-            if absent.is_empty() || tasks.len() >= self.replicas {
-                return Ok((choice, tasks));
-            }
-            if !std::mem::replace(&mut has_reported, true) {
-                log.line(&format!(
-                    "Waiting for {} to reregister, such as {}, where replicas may run. If it will never return: mesos agent gone {}",
-                    counted(absent.len(), "agent"),
-                    absent[0].hostname,
-                    absent[0].id
-                ));
+                Err(refusal) if refusal.may_pass() && started.elapsed() < DISCONNECTION_TIMEOUT => {
+                }
+                Err(refusal) => return Err(self.refused(&refusal)),
             }
             drop(lists);
 
@@ -360,29 +262,33 @@ impl<'a> Service<'a> {
         }
     }
 
-    /// The master allows duplicate names, so a new framework looks again before its first launch.
+    fn report_wait(&self, absent: &[&Agent]) {
+        self.context.log.line(&format!(
+            "Waiting for {} to reregister, such as {}, where replicas may run. \
+             If it will never return: mesos agent gone {}",
+            counted(absent.len(), "agent"),
+            absent[0].hostname,
+            absent[0].id
+        ));
+    }
+
+    fn refused(&self, refusal: &Refusal) -> Failure {
+        let name = &self.definition().name;
+        Failure::new(match refusal {
+            Refusal::NotPermitted(hold) => hold.to_string(),
+            _ => escaped(&format!("Cannot start service {name}: {refusal}")),
+        })
+    }
+
     async fn claim_name(&self, own_id: &str) -> Result<bool, Failure> {
         let lists = self.context.cluster.lists().await?;
-        let namesakes = lists.namesakes(&self.template.name);
-        if !namesakes.iter().any(|framework| framework.id == own_id) {
-            return Err(Failure::new(
-                "The master does not list the new framework, so a second start could not find it. Check the ACL view_frameworks",
-            ));
+        match self.core.claim(&lists, own_id) {
+            Claim::Granted => Ok(true),
+            Claim::Lost => Ok(false),
+            Claim::Hidden => Err(Failure::new(
+                "The master does not list the new framework, so a second start could not find it. \
+                 Check the ACL view_frameworks",
+            )),
         }
-
-        let has_rival = namesakes.iter().any(|other| other.precedes(own_id));
-        let others = lists.others(&self.template.name);
-        let earlier = others.filter(|other| other.precedes(own_id));
-        Ok(!has_rival && volume_claims::conflict(self.arguments, None, earlier).is_none())
     }
-}
-
-fn inherit(listed: &model::Task, lists: &Lists) -> Task {
-    let mut task = Task::new(&listed.id, &listed.slave_id);
-    let agent = lists.agent(&listed.slave_id);
-    task.hostname = agent.map(|agent| agent.hostname.clone());
-    let ranges = listed.resources.port_ranges().into_iter();
-    task.ports = ranges.flat_map(|(first, last)| first..=last).collect();
-    task.size = Some(room::size_of(&listed.resources));
-    task
 }

@@ -13,19 +13,19 @@ use nix::unistd::{User, geteuid};
 use outcomes::version::FAILED_VERSION_LABEL;
 use tokio::time::{sleep, timeout};
 
-use super::Arguments;
-use super::definition::template::Template;
-use super::definition::version::label;
 use super::group::Leadership;
-use super::placement::SPREAD_TIMEOUT;
 use super::reporting::progress::{Progress, QUIET_PERIOD};
 use super::reporting::service_log::Log;
-use super::room::{self, Agents};
-use super::scheduler::{Effect, Goal, Input, Report, Scheduler, Start, Task};
 use super::shared_cluster::SharedCluster;
 use crate::mesos::client::Connector;
 use crate::mesos::cluster::Cluster;
 use crate::mesos::{Failure, Kind};
+use service_core::Definition;
+use service_core::capacity::{self, Agents};
+use service_core::definition::version::label;
+use service_core::placement::SPREAD_TIMEOUT;
+use service_core::scheduler::{Effect, Goal, Input, Report, Scheduler, Start, Task};
+use service_core::template::Template;
 
 const TAKEN_OVER: &str = "Another process has taken over the framework";
 const TICK: Duration = Duration::from_millis(250);
@@ -49,7 +49,7 @@ impl TlsTransport for Tls {
 
 pub fn framework_info(
     cluster: &Cluster,
-    arguments: &Arguments,
+    definition: &Definition,
     name: String,
     failover_timeout: Duration,
 ) -> Result<FrameworkInfo, Failure> {
@@ -57,7 +57,7 @@ pub fn framework_info(
         GpuResources, MultiRole, PartitionAware, ReservationRefinement, TaskKillingState,
     };
     let own_name = || Some(User::from_uid(geteuid()).ok()??.name);
-    let user = arguments.user.clone().or_else(own_name);
+    let user = definition.user.clone().or_else(own_name);
     let credential = cluster.master.access.credential.as_ref();
     let capabilities = [
         MultiRole,
@@ -68,7 +68,7 @@ pub fn framework_info(
     Ok(FrameworkInfo {
         name,
         user: user.ok_or_else(|| Failure::new("Your user ID has no name: use --user"))?,
-        roles: vec![arguments.role.clone()],
+        roles: vec![definition.role.clone()],
         principal: credential.map(|(principal, _)| principal.clone()),
         hostname: nix::unistd::gethostname()
             .ok()
@@ -77,7 +77,7 @@ pub fn framework_info(
         failover_timeout: Some(failover_timeout.as_secs_f64()),
         capabilities: capabilities
             .into_iter()
-            .chain(arguments.gpus.map(|_| GpuResources))
+            .chain(definition.gpus.map(|_| GpuResources))
             .map(|kind| Capability {
                 r#type: Some(kind.into()),
             })
@@ -113,7 +113,7 @@ pub struct Session {
     /// Empty until the first subscription.
     pub framework_id: String,
     framework: FrameworkInfo,
-    template: Template,
+    template: Arc<Template>,
     client: Client,
     pub events: Events,
     progress: Progress,
@@ -128,7 +128,7 @@ impl Session {
         context: Context,
         framework: FrameworkInfo,
         goal: Goal,
-        template: Template,
+        template: Arc<Template>,
         start: Start,
     ) -> Result<Self, Failure> {
         let cluster = context.cluster.cluster();
@@ -153,7 +153,7 @@ impl Session {
         let (client, events) = subscribed.map_err(failure)?;
         let (seed, _) = uuid::Uuid::new_v4().as_u64_pair();
         Ok(Self {
-            progress: Progress::new(context.log.clone(), template.clone()),
+            progress: Progress::new(context.log.clone()),
             scheduler: Scheduler::new(goal, template.clone(), start, seed),
             framework,
             template,
@@ -170,8 +170,9 @@ impl Session {
 
     /// The next input; `None` if the framework was torn down. Safe to cancel.
     pub async fn receive(&mut self) -> Result<Option<Input>, Failure> {
+        let (template, wait) = (self.scheduler.next_template(), self.scheduler.wait());
         self.progress
-            .update(&self.cluster, &self.framework_id, self.scheduler.wait());
+            .update(&self.cluster, &self.framework_id, template, wait);
         let event = match timeout(TICK, self.events.next()).await {
             Err(_) => return Ok(Some(Input::Tick)),
             Ok(Ok(Some(event))) => event,
@@ -202,7 +203,7 @@ impl Session {
             }
             _ => {}
         }
-        Ok(Some(Input::Event(event)))
+        Ok(Some(input_of(event)))
     }
 
     /// Passes an input to the scheduler, and queues its effects.
@@ -294,15 +295,15 @@ impl Session {
 
     async fn read_agents(&self) -> Result<Agents, Failure> {
         let cluster = &self.context.cluster;
-        let options = &self.template.options;
+        let definition = &self.template.definition;
 
         // The default role has no quota. If a quota is unknown, the only result is a wait.
-        let roles = match options.role.as_str() {
+        let roles = match definition.role.as_str() {
             "*" => Rc::default(),
             _ => cluster.roles().await.unwrap_or_default(),
         };
         let agents = cluster.agents().await?;
-        Ok(room::of_agents(&agents, &roles, options))
+        Ok(capacity::of_agents(&agents, &roles, definition))
     }
 
     async fn record_failed_update(&mut self, wants_offers: bool) {
@@ -351,6 +352,19 @@ impl Session {
             }
         };
         timeout(TEARDOWN_TIMEOUT, attempts).await.unwrap_or(false)
+    }
+}
+
+fn input_of(event: Event) -> Input {
+    match event {
+        Event::Subscribed(_) => Input::Subscribed,
+        Event::Disconnected(_) => Input::Disconnected,
+        Event::Offers(offers) => Input::Offers(offers),
+        Event::InverseOffers(offers) => {
+            Input::InverseOffers(offers.into_iter().map(|offer| offer.id).collect())
+        }
+        Event::Update(status) => Input::Update(status),
+        _ => Input::Tick,
     }
 }
 

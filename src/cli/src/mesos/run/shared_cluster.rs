@@ -5,16 +5,19 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use mesos_sdk::v1::Subscriber;
+use service_core::capacity::{ListedAgents, ListedRoles};
+use service_core::group::handover::PROBE_INTERVAL;
+use service_core::lists::Lists;
+use tokio::time::timeout;
 
-use super::fresh::Fresh;
-use super::refresh_leader;
-use super::room::{ListedAgents, ListedRoles};
-use super::takeover::{Lists, Response};
-use crate::mesos::cluster::Cluster;
+use super::coalesced::Coalesced;
+use super::{lists, refresh_leader};
+use crate::mesos::client::Server;
+use crate::mesos::cluster::{Cluster, follow_leader};
 use crate::mesos::output::time;
 use crate::mesos::{Failure, Kind};
 
-type Reading<T> = Fresh<Result<Rc<T>, (Kind, String)>>;
+type Reading<T> = Coalesced<Result<Rc<T>, (Kind, String)>>;
 
 pub struct SharedCluster {
     pub subscriber: Subscriber,
@@ -22,7 +25,7 @@ pub struct SharedCluster {
     lists: Reading<Lists>,
     agents: Reading<ListedAgents>,
     roles: Reading<ListedRoles>,
-    agent_timeout: Fresh<Option<Duration>>,
+    agent_timeout: Coalesced<Option<Duration>>,
 }
 
 impl SharedCluster {
@@ -39,10 +42,10 @@ impl SharedCluster {
         Ok(Rc::new(Self {
             subscriber,
             cluster: RefCell::new(cluster),
-            lists: Fresh::default(),
-            agents: Fresh::default(),
-            roles: Fresh::default(),
-            agent_timeout: Fresh::default(),
+            lists: Coalesced::default(),
+            agents: Coalesced::default(),
+            roles: Coalesced::default(),
+            agent_timeout: Coalesced::default(),
         }))
     }
 
@@ -51,11 +54,39 @@ impl SharedCluster {
         self.cluster.borrow().clone()
     }
 
-    /// Waits for as long as no master leads.
+    /// Empty without credentials.
+    pub fn principal(&self) -> String {
+        let credential = self.cluster().master.access.credential;
+        credential
+            .map(|(principal, _)| principal)
+            .unwrap_or_default()
+    }
+
+    /// Whether a master answers in time. A refusal is an answer too.
+    pub async fn is_reachable(&self) -> bool {
+        let answers = |master: Server| async move {
+            let result = timeout(PROBE_INTERVAL, follow_leader(&master)).await;
+            result.is_ok_and(|result| result.err().is_none_or(|one| one.kind != Kind::Unreachable))
+        };
+        let mut cluster = self.cluster();
+        if answers(cluster.master.clone()).await {
+            return true;
+        }
+
+        // The known master may have died without closing its connections.
+        let Ok(Ok(master)) = timeout(PROBE_INTERVAL * 2, cluster.settings.master()).await else {
+            return false;
+        };
+        cluster.master = master.clone();
+        self.cluster.replace(cluster);
+        answers(master).await
+    }
+
+    /// Waits for as long as no master leads, or the leader is recovering.
     pub async fn lists(&self) -> Result<Rc<Lists>, Failure> {
         let request = async {
             let mut cluster = self.cluster();
-            let lists = Lists::read(&mut cluster).await;
+            let lists = lists::read(&mut cluster).await;
             self.cluster.replace(cluster);
             lists
         };
@@ -66,7 +97,8 @@ impl SharedCluster {
         let request = async {
             let master = self.leader().await.master;
             let mut agents: ListedAgents = master.get("/master/slaves").await?;
-            agents.remove(&master.silent_agents().await?.unwrap_or_default());
+            let silent = master.silent_agents().await?.into_iter().flatten();
+            agents.remove(&silent.map(|agent| agent.id).collect());
             Ok(agents)
         };
         share(&self.agents, request).await
@@ -92,29 +124,6 @@ impl SharedCluster {
         refresh_leader(&mut cluster).await;
         self.cluster.replace(cluster.clone());
         cluster
-    }
-}
-
-impl Lists {
-    pub async fn read_once(cluster: &Cluster) -> Result<Self, Failure> {
-        // In this order, the second list has the tasks of every agent that is registered in the first.
-        let agents = cluster.master.admitted_agents(None).await?.into_iter();
-        let response: Response = cluster.master.get("/master/frameworks").await?;
-        Ok(Self {
-            agents: agents.map(|agent| (agent.id.clone(), agent)).collect(),
-            frameworks: response.frameworks,
-            completed: response.completed_frameworks,
-        })
-    }
-
-    /// Looks for a leader until one responds.
-    pub async fn read(cluster: &mut Cluster) -> Result<Self, Failure> {
-        loop {
-            match Self::read_once(cluster).await {
-                Ok(lists) => return Ok(lists),
-                Err(failure) => cluster.recover(failure).await?,
-            }
-        }
     }
 }
 

@@ -6,22 +6,16 @@
 use std::time::Duration;
 
 use serde::Deserialize;
+use service_core::lists::{Agent, Framework, Lists};
+use service_core::{Definition, volume_claims};
 use tokio::time::sleep;
 
-use super::takeover::Listed;
-use super::{Arguments, volume_claims};
 use crate::mesos::Failure;
 use crate::mesos::cluster::{Cluster, forgotten};
-use crate::mesos::model::Agent;
+use crate::mesos::model;
 use crate::mesos::output::{escaped, note};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The master's `/frameworks`.
-#[derive(Deserialize)]
-struct MasterList {
-    completed_frameworks: Vec<Listed>,
-}
 
 /// An agent's `/state`. It has a framework until its last container there is destroyed.
 #[derive(Deserialize)]
@@ -34,36 +28,13 @@ struct OnAgent {
     id: String,
 }
 
-pub async fn wait_for_replicas(cluster: &mut Cluster, options: &Arguments) -> Result<(), Failure> {
-    if !options.is_pinned() {
-        return Ok(());
+pub async fn wait_for_replicas(cluster: &Cluster, definition: &Definition, lists: &Lists) {
+    for (agent, services) in volume_claims::recently_used(definition, lists) {
+        wait_on_agent(cluster, agent, &services).await;
     }
-
-    let (agents, ended) = loop {
-        match read_master(cluster).await {
-            Ok(lists) => break lists,
-            Err(failure) => cluster.recover(failure).await?,
-        }
-    };
-
-    for agent in agents.iter().filter(|agent| !agent.state.is_away()) {
-        let services: Vec<_> = ended
-            .iter()
-            .filter(|service| volume_claims::shares_volume(options, service, &agent.hostname))
-            .collect();
-        if !services.is_empty() {
-            wait_on_agent(cluster, agent, &services).await;
-        }
-    }
-    Ok(())
 }
 
-async fn read_master(cluster: &Cluster) -> Result<(Vec<Agent>, Vec<Listed>), Failure> {
-    let listed: MasterList = cluster.master.get("/master/frameworks").await?;
-    Ok((cluster.agents().await?, listed.completed_frameworks))
-}
-
-async fn wait_on_agent(cluster: &Cluster, agent: &Agent, services: &[&Listed]) {
+async fn wait_on_agent(cluster: &Cluster, agent: &Agent, services: &[&Framework]) {
     let host = &agent.hostname;
     let mut has_seen_replica = false;
     loop {
@@ -93,11 +64,16 @@ async fn wait_on_agent(cluster: &Cluster, agent: &Agent, services: &[&Listed]) {
 async fn find_on_agent<'a>(
     cluster: &Cluster,
     agent: &Agent,
-    services: &[&'a Listed],
-) -> Result<Option<&'a Listed>, Failure> {
-    let (server, master) = (cluster.agent(agent), cluster.master.clone());
+    services: &[&'a Framework],
+) -> Result<Option<&'a Framework>, Failure> {
+    let address = model::Agent {
+        pid: agent.pid.clone(),
+        hostname: agent.hostname.clone(),
+        ..model::Agent::default()
+    };
+    let (server, master) = (cluster.agent(&address), cluster.master.clone());
     let listed: AgentList = forgotten::read(server, master, &agent.id, "/state").await?;
 
-    let is_listed = |service: &&Listed| listed.frameworks.iter().any(|one| one.id == service.id);
+    let is_listed = |service: &&Framework| listed.frameworks.iter().any(|one| one.id == service.id);
     Ok(services.iter().copied().find(is_listed))
 }

@@ -18,8 +18,8 @@ use crate::mesos::cluster::Cluster;
 use crate::mesos::cluster::names::Prefix;
 use crate::mesos::model::rounded;
 use crate::mesos::output::note;
-use crate::mesos::run::arguments;
 use crate::mesos::{Failure, Kind};
+use service_core::definition::values;
 
 const LABEL: &str = "mesos.volume";
 /// How long the master gets to list the result of a call that it has accepted.
@@ -31,7 +31,7 @@ const ATTEMPTS: usize = 4;
 #[derive(clap::Args)]
 pub struct Create {
     /// Name of the volume, which becomes its persistence ID
-    #[arg(value_parser = arguments::name)]
+    #[arg(value_parser = values::name)]
     volume: String,
     /// Host name or ID of the agent
     #[arg(long)]
@@ -40,7 +40,7 @@ pub struct Create {
     #[arg(long, value_parser = role)]
     role: String,
     /// Size in MB, or with a unit such as 10GB
-    #[arg(long, value_parser = arguments::megabytes)]
+    #[arg(long, value_parser = values::megabytes)]
     size: f64,
 }
 
@@ -48,7 +48,7 @@ fn role(text: &str) -> Result<String, String> {
     if text == "*" {
         return Err("a volume needs reserved disk, and the role '*' has no reservations".into());
     }
-    arguments::role(text)
+    values::role(text)
 }
 
 /// What an agent has of the volume.

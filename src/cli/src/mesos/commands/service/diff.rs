@@ -6,16 +6,17 @@ use std::time::{Duration, Instant};
 
 use outcomes::update::STABLE_SECONDS;
 use serde::Serialize;
+use service_core::Definition;
+use service_core::definition::Definitions;
+use service_core::group::plan::Comparison;
+use service_core::lists::{Framework, Lists, State, Task};
+use service_core::takeover::Refusal;
 
 use super::stored_image;
 use crate::mesos::cluster::Cluster;
-use crate::mesos::model::{Task, TaskState};
 use crate::mesos::output::table::Table;
 use crate::mesos::output::{counted, note, time, watch};
-use crate::mesos::run::directory::{self, Definitions};
-use crate::mesos::run::file::Definition;
-use crate::mesos::run::plan::{Comparison, group_of};
-use crate::mesos::run::{Lists, Refusal};
+use crate::mesos::run::{directory, lists};
 use crate::mesos::settings::options::Options;
 use crate::mesos::{Failure, Kind};
 
@@ -49,8 +50,8 @@ pub async fn run(path: &Path, wait: Option<Duration>, options: &Options) -> Resu
         diff.wait_at_most(limit).await?;
     }
 
-    let lists = Lists::read_once(&diff.cluster).await?;
-    if let Some(agent) = lists.recovering_agents().first() {
+    let lists = lists::read_once(&diff.cluster.master).await?;
+    if let Some(agent) = lists.recovering_agents().next() {
         note(&format!(
             "Warning: services on agents that have not reregistered, such as {}, are not known.",
             agent.hostname
@@ -75,16 +76,20 @@ pub async fn run(path: &Path, wait: Option<Duration>, options: &Options) -> Resu
 
 impl Diff {
     /// A person who compares the files need not have the principal that runs them.
-    fn principal<'a>(&'a self, lists: &'a Lists) -> Option<&'a str> {
+    fn principal<'a>(&'a self, lists: &'a Lists) -> &'a str {
         let mut frameworks = lists.frameworks.iter();
         let known = frameworks
-            .find(|one| group_of(one).is_some() && self.definitions.contains_key(&one.name));
+            .find(|one| one.group().is_some() && self.definitions.contains_key(&one.name));
         let own = self.cluster.master.access.credential.as_ref();
         let principal = known.map(|one| &one.principal).or(own.map(|own| &own.0));
-        principal.map(String::as_str)
+        principal.map_or("", String::as_str)
     }
 
-    fn compare(&self, definition: &Definition, lists: &Lists) -> Result<Comparison, Refusal> {
+    fn compare<'a>(
+        &self,
+        definition: &Definition,
+        lists: &'a Lists,
+    ) -> Result<Comparison<'a>, Refusal> {
         Comparison::new(definition, lists, self.principal(lists), None)?.unless_held(|_| true)
     }
 
@@ -94,7 +99,7 @@ impl Diff {
         for (name, definition) in &self.definitions {
             let (action, details) = match self.compare(definition, lists) {
                 Ok(comparison) => {
-                    let group = comparison.framework.as_ref().and_then(group_of);
+                    let group = comparison.framework.and_then(Framework::group);
                     groups.extend(group.map(str::to_owned));
                     comparison.action(definition)
                 }
@@ -109,12 +114,14 @@ impl Diff {
 
         let undefined = lists.frameworks.iter().filter(|framework| {
             !self.definitions.contains_key(&framework.name)
-                && group_of(framework).is_some_and(|group| groups.contains(group))
+                && framework
+                    .group()
+                    .is_some_and(|group| groups.contains(group))
         });
         rows.extend(undefined.map(|framework| Row {
             name: framework.name.clone(),
             action: "leave",
-            details: "not in the files; its replicas keep running".to_owned(),
+            details: "not in the files; any replicas keep running".to_owned(),
         }));
         rows
     }
@@ -133,7 +140,7 @@ impl Diff {
         let mut healthy_since = BTreeMap::new();
         loop {
             let asked = Instant::now();
-            let lists = self.read().await?;
+            let lists = lists::read(&mut self.cluster).await?;
 
             let mut earlier = std::mem::take(&mut healthy_since);
             let mut lines = Vec::new();
@@ -144,7 +151,9 @@ impl Diff {
                     Readiness::Healthy(replicas) => {
                         let since = earlier.remove(&replicas).unwrap_or_else(Instant::now);
                         if since.elapsed() < STABLE_AFTER {
-                            lines.push(format!("{name}: not yet healthy for {STABLE_SECONDS} s"));
+                            lines.push(format!(
+                                "{name}: healthy, and watched for {STABLE_SECONDS} s"
+                            ));
                         }
                         healthy_since.insert(replicas, since);
                     }
@@ -163,25 +172,13 @@ impl Diff {
         }
     }
 
-    /// Outlasts a change of leader.
-    async fn read(&mut self) -> Result<Lists, Failure> {
-        loop {
-            let mut lists = Lists::read(&mut self.cluster).await?;
-            let agents = lists.agents.values_mut();
-            match self.cluster.master.mark_disconnected(agents).await {
-                Ok(()) => return Ok(lists),
-                Err(failure) => self.cluster.recover(failure).await?,
-            }
-        }
-    }
-
     fn readiness(&self, definition: &Definition, lists: &Lists) -> Readiness {
         let comparison = match self.compare(definition, lists) {
             Ok(comparison) => comparison,
             Err(refusal) => return Readiness::Failed(refusal.to_string()),
         };
         // Without a connected scheduler, the labels may be those that an agent remembers.
-        let applied = comparison.framework.as_ref();
+        let applied = comparison.framework;
         let applied = applied.filter(|framework| framework.connected && comparison.matches());
         let Some((framework, versions)) = applied.and_then(|one| Some((one, one.versions()?)))
         else {
@@ -192,13 +189,15 @@ impl Diff {
             return Readiness::Failed(cause.to_owned());
         }
 
-        let active = framework.tasks.iter().filter(|task| task.state.is_active());
+        let active = framework.active_tasks();
         let (ready, others): (Vec<_>, Vec<_>) =
             active.partition(|task| !versions.is_old(&task.id) && serves(task, definition, lists));
         let wanted = definition.replicas();
         if ready.len() == wanted && others.is_empty() {
-            let mut pulling = ready.iter().filter(|_| definition.options.pull);
-            if let Some(cause) = pulling.find_map(|task| stored_image::obstacle(task)) {
+            let mut pulling = ready.iter().filter(|_| definition.pull);
+            if let Some(cause) =
+                pulling.find_map(|task| stored_image::obstacle_of(&task.id, task.container))
+            {
                 return Readiness::Failed(cause);
             }
             return Readiness::Healthy(ready.iter().map(|task| task.id.clone()).collect());
@@ -212,13 +211,12 @@ impl Diff {
 }
 
 fn serves(task: &Task, definition: &Definition, lists: &Lists) -> bool {
-    let options = &definition.options;
-    let is_healthy = task.health() == "healthy" || !options.has_health_check();
+    let is_healthy = task.healthy() == Some(true) || !definition.has_health_check();
 
     // The master reports the tasks of a disconnected agent as running.
-    let is_placed = lists.agent(&task.slave_id).is_some_and(|agent| {
-        !agent.is_away()
-            && (!options.is_pinned() || options.hosts().contains(agent.hostname.as_str()))
+    let is_placed = lists.agents.get(&task.agent).is_some_and(|agent| {
+        !agent.is_away
+            && (!definition.is_pinned() || definition.hosts().contains(agent.hostname.as_str()))
     });
-    task.state == TaskState::Running && is_healthy && is_placed
+    task.state == State::Running && is_healthy && is_placed
 }

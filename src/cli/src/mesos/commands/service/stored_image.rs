@@ -3,21 +3,24 @@
 //! `mesos run` launches such a replica after a failed pull, so that a registry's outage does not
 //! keep a service down. The replica may run an old build, so no wait reports the service as ready.
 
+use service_core::lists::Container;
+
 use crate::mesos::model::Task;
 use crate::mesos::output::{escaped, shell_word};
 
 /// For a replica of a service with `--pull`. Returns why the service is not ready.
 pub fn obstacle(replica: &Task) -> Option<String> {
-    let container = replica.container.value();
-    let has_pulled = container["docker"]["force_pull_image"] == true
-        || container["mesos"]["image"]["cached"] == false;
+    obstacle_of(&replica.id, Some(replica.container.value().into()))
+}
 
+/// [`obstacle`] for the replica with this ID and container.
+pub fn obstacle_of(id: &str, container: Option<Container>) -> Option<String> {
+    let has_pulled = container.is_some_and(|container| container.has_pulled);
     (!has_pulled).then(|| {
         escaped(&format!(
-            "replica {} runs its agent's stored image, which may be old, because a pull has \
+            "replica {id} runs its agent's stored image, which may be old, because a pull has \
              failed. When the registry works, replace the replica with: mesos task kill {}",
-            replica.id,
-            shell_word(&replica.id)
+            shell_word(id)
         ))
     })
 }

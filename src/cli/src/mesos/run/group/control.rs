@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{UnixListener, UnixStream};
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
+use super::hangups::Hangups;
 use crate::mesos::run::reporting::service_log::Log;
 use crate::mesos::{Failure, Kind};
 
@@ -26,7 +26,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 type Answer = Result<String, String>;
 
 pub(super) struct Reloads {
-    hangup: Signal,
+    hangups: Hangups,
     listener: Option<UnixListener>,
     pending: Option<Request>,
 }
@@ -37,10 +37,10 @@ pub(super) struct Request(Option<UnixStream>);
 
 impl Reloads {
     pub fn listen(socket: Option<&Path>) -> Result<Self, Failure> {
-        let hangup = signal(SignalKind::hangup())?;
+        let hangups = Hangups::listen()?;
         let listener = socket.map(|path| bind(path).map_err(|e| Failure::of_file(path, &e)));
         Ok(Self {
-            hangup,
+            hangups,
             listener: listener.transpose()?,
             pending: None,
         })
@@ -50,7 +50,7 @@ impl Reloads {
     pub async fn wait(&mut self) {
         if self.pending.is_none() {
             self.pending = Some(tokio::select! {
-                _ = self.hangup.recv() => Request(None),
+                () = self.hangups.receive() => Request(None),
                 client = accept(self.listener.as_ref()) => Request(Some(client)),
             });
         }

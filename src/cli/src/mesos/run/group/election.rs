@@ -3,6 +3,7 @@
 //! Each attempt has a session of its own, which also writes the records. ZooKeeper therefore
 //! refuses the writes of a leader whose session has expired.
 
+use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -13,14 +14,19 @@ use zookeeper::client::{Error, Mode};
 use zookeeper::session::{self, Refusal, Session};
 use zookeeper::{SESSION_TIMEOUT, Url};
 
-use super::lease::{Lease, Position, position};
+use super::place;
 use crate::mesos::Failure;
-use crate::mesos::run::fresh::Fresh;
+use crate::mesos::run::coalesced::Coalesced;
 use crate::mesos::run::reporting::service_log::Log;
+use crate::mesos::run::shared_cluster::SharedCluster;
+use service_core::group::handover::{Contact, Handover, PROBE_INTERVAL};
+use service_core::group::lease::{Lease, Position, position};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const RESIGN_TIMEOUT: Duration = Duration::from_secs(2);
 pub const ANY_VERSION: i32 = -1;
+/// The content of the node of a standby that reaches a master.
+const READY: &[u8] = b"ready";
 
 /// This process's node among the members.
 struct Candidacy {
@@ -34,14 +40,18 @@ pub struct Leadership {
     pub services: Session,
     origin: Instant,
     lease: Mutex<Lease>,
-    confirmation: Fresh<bool>,
+    confirmation: Coalesced<bool>,
 }
 
 /// Returns when this process leads. `standing_by` says whether another one is known to lead.
-pub async fn campaign(url: &Url, standing_by: &watch::Sender<bool>) -> Result<Leadership, Failure> {
+pub async fn campaign(
+    url: &Url,
+    standing_by: &watch::Sender<bool>,
+    cluster: &SharedCluster,
+) -> Result<Leadership, Failure> {
     let mut reported = String::new();
     loop {
-        let cause = match attempt(url, standing_by).await {
+        let cause = match attempt(url, standing_by, cluster).await {
             Ok(leadership) => return Ok(leadership),
             Err(Refusal::Final(cause)) => return Err(Failure::new(format!("--election: {cause}"))),
             Err(Refusal::Passing(cause)) => cause,
@@ -55,34 +65,31 @@ pub async fn campaign(url: &Url, standing_by: &watch::Sender<bool>) -> Result<Le
     }
 }
 
-async fn attempt(url: &Url, standing_by: &watch::Sender<bool>) -> Result<Leadership, Refusal> {
+async fn attempt(
+    url: &Url,
+    standing_by: &watch::Sender<bool>,
+    cluster: &SharedCluster,
+) -> Result<Leadership, Refusal> {
     let (client, _) = session::connect(url, SESSION_TIMEOUT).await?;
     let limit = client.timeout();
-    let [members, services] = ["members", "services"].map(|name| Session {
+    let [members, services] = place::FOLDERS.map(|name| Session {
         client: client.clone(),
         url: url.below(name),
     });
     within(limit, services.create_path()).await?;
     let candidacy = within(limit, Candidacy::join(members)).await?;
 
-    loop {
-        let origin = Instant::now();
-        match within(limit, candidacy.position()).await? {
-            Position::First => {
-                return Ok(Leadership {
-                    candidacy,
-                    services,
-                    origin,
-                    lease: Mutex::new(Lease::new(Duration::ZERO, limit)),
-                    confirmation: Fresh::default(),
-                });
-            }
-            Position::Missing => return Err(Refusal::Passing("our node is gone".to_owned())),
-            Position::Behind if standing_by.send_replace(true) => {}
-            Position::Behind => Log::default().line("Standing by, because another process leads"),
-        }
-        sleep(POLL_INTERVAL).await;
-    }
+    let origin = tokio::select! {
+        elected = candidacy.await_turn(limit, standing_by) => elected?,
+        never = candidacy.advertise(cluster) => match never {},
+    };
+    Ok(Leadership {
+        candidacy,
+        services,
+        origin,
+        lease: Mutex::new(Lease::new(Duration::ZERO, limit)),
+        confirmation: Coalesced::default(),
+    })
 }
 
 async fn within<T>(
@@ -119,6 +126,49 @@ impl Candidacy {
 
     fn path(&self) -> String {
         format!("{}/{}", self.members.url.node(), self.name)
+    }
+
+    /// Returns when the request was sent whose response has this member first.
+    async fn await_turn(
+        &self,
+        limit: Duration,
+        standing_by: &watch::Sender<bool>,
+    ) -> Result<Instant, Refusal> {
+        loop {
+            let sent = Instant::now();
+            match within(limit, self.position()).await? {
+                Position::First => return Ok(sent),
+                Position::Missing => return Err(Refusal::Passing("our node is gone".to_owned())),
+                Position::Behind if standing_by.send_replace(true) => {}
+                Position::Behind => {
+                    Log::default().line("Standing by, because another process leads")
+                }
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Keeps the node's content true, for a leader that reaches no master.
+    async fn advertise(&self, cluster: &SharedCluster) -> Infallible {
+        let mut written = false;
+        loop {
+            let is_ready = cluster.is_reachable().await;
+            let (client, data) = (&self.members.client, if is_ready { READY } else { b"" });
+            if is_ready != written && client.set(&self.path(), data, ANY_VERSION).await.is_ok() {
+                written = is_ready;
+            }
+            sleep(PROBE_INTERVAL).await;
+        }
+    }
+
+    async fn has_ready_standby(&self) -> bool {
+        let names = self.members.children().await.unwrap_or_default();
+        for name in names.iter().filter(|name| **name != self.name) {
+            if matches!(self.members.get(name).await, Ok(Some((data, _))) if data == READY) {
+                return true;
+            }
+        }
+        false
     }
 
     async fn position(&self) -> Result<Position, Refusal> {
@@ -174,6 +224,33 @@ impl Leadership {
                 Ok((_, Err(_))) | Err(_) => {}
             }
         }
+    }
+
+    /// Returns, with the cause, once a standby would serve the services better.
+    pub async fn make_way(&self, cluster: &SharedCluster) -> String {
+        let mut handover = Handover::default();
+        loop {
+            sleep(PROBE_INTERVAL).await;
+            let contact = if cluster.is_reachable().await {
+                Contact::Own
+            } else if self.candidacy.has_ready_standby().await {
+                Contact::OnlyStandby
+            } else {
+                Contact::None
+            };
+            if handover.is_due(self.origin.elapsed(), contact) {
+                return "it reaches no master, and a standby does".to_owned();
+            }
+        }
+    }
+
+    /// `url` is that of the election.
+    pub async fn close_nodes(&self, url: &Url) {
+        let group = Session {
+            client: self.services.client.clone(),
+            url: url.clone(),
+        };
+        place::close_nodes(&group).await;
     }
 
     /// Asks ZooKeeper, because the clock of a suspended machine stands still. It is a write,

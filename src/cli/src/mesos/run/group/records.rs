@@ -10,9 +10,9 @@ use zookeeper::client::Error;
 use zookeeper::session::{Refusal, Session};
 
 use super::election::{ANY_VERSION, Leadership, refusal};
-use super::rules::{self, Record};
 use crate::mesos::Failure;
-use crate::mesos::run::definition::directory::Definitions;
+use service_core::definition::Definitions;
+use service_core::group::rules::{self, Record};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 

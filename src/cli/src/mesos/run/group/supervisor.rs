@@ -8,18 +8,34 @@ use tokio::time::timeout;
 
 use super::RELOAD_TIMEOUT;
 use super::member::{Group, Member};
-use super::plan::Comparison;
 use super::records::Records;
-use super::rules;
 use crate::mesos::output::counted;
-use crate::mesos::run::definition::directory::Definitions;
-use crate::mesos::run::definition::file::Definition;
 use crate::mesos::run::reporting::service_log::Log;
 use crate::mesos::run::shared_cluster::SharedCluster;
-use crate::mesos::run::takeover::Lists;
 use crate::mesos::{Failure, Kind};
+use service_core::Definition;
+use service_core::definition::Definitions;
+use service_core::group::history::History;
+use service_core::group::plan::Reload;
+use service_core::group::rules;
+use service_core::lists::Lists;
 
-const UNDEFINED: &str = "It is not in the files. Its replicas keep running, but are not replaced";
+const UNDEFINED: &str = "It is not in the files. Any replicas keep running, but are not replaced";
+
+/// What a process has read from its files. It outlasts a term as the leader.
+#[derive(Default)]
+pub struct Files {
+    /// For each service, the latest definition that no reload has refused.
+    pub current: Definitions,
+    pub history: History,
+}
+
+impl Files {
+    pub fn replace(&mut self, definitions: Definitions) {
+        self.history.add(&definitions);
+        self.current = definitions;
+    }
+}
 
 pub struct Supervisor {
     group: Rc<Group>,
@@ -40,51 +56,51 @@ impl Supervisor {
     }
 
     /// Applies nothing: each service runs only if its record allows that.
-    pub fn start(&mut self, definitions: &Definitions) {
+    pub fn start(&mut self, files: &Files) {
         for name in self.group.records.names() {
-            if !definitions.contains_key(&name) {
+            if !files.current.contains_key(&name) {
                 Log::of_file_service(&name).line(UNDEFINED);
             }
         }
-        for definition in definitions.values() {
-            self.spawn(definition);
+        for name in files.current.keys() {
+            self.spawn(name, files);
         }
     }
 
-    fn spawn(&mut self, definition: &Definition) {
+    fn spawn(&mut self, name: &str, files: &Files) {
+        let Some(definition) = files.current.get(name) else {
+            return;
+        };
         let mut task = JoinSet::new();
-        task.spawn_local(Member::new(self.group.clone(), definition.clone()).run());
-        self.members.insert(definition.name.clone(), task);
+        task.spawn_local(Member::new(self.group.clone(), definition, files.history.of(name)).run());
+        self.members.insert(name.to_owned(), task);
     }
 
-    /// Moves each definition of `files` to `current`, except those that are refused.
+    /// Makes each definition of `read` the current one, except those that are refused.
     pub async fn reload(
         &mut self,
-        files: Definitions,
-        current: &mut Definitions,
+        read: Definitions,
+        files: &mut Files,
     ) -> Result<String, Failure> {
         let lists = timeout(RELOAD_TIMEOUT, self.group.cluster.lists()).await;
         let lists = lists.unwrap_or_else(|_| Err(Kind::Unreachable.because("No master responds")));
         let lists = lists.map_err(|failure| failure.and("Nothing was applied"))?;
+        files.history.add(&read);
 
         // A refused service keeps its scheduler, so that a bad change leaves no replica unattended.
         let mut refusals = Vec::new();
-        for (name, definition) in &files {
-            let compared = self.group.compare(definition, &lists);
-            let result = match compared.and_then(|one| one.unless_held(|id| id == self.group.id)) {
-                Ok(comparison) => self.apply(definition, &comparison, &lists, current).await,
-                Err(refusal) => Err(Failure::new(refusal.to_string())),
-            };
+        for (name, definition) in &read {
+            let result = self.apply(definition, &lists, files).await;
             refusals.extend(result.err().map(|cause| format!("{name}: {cause}")));
         }
 
-        let mut known: BTreeSet<_> = current.keys().cloned().collect();
+        let mut known: BTreeSet<_> = files.current.keys().cloned().collect();
         known.extend(self.group.records.names());
-        for name in known.iter().filter(|name| !files.contains_key(*name)) {
-            self.forget(name, current).await?;
+        for name in known.iter().filter(|name| !read.contains_key(*name)) {
+            self.forget(name, &mut files.current).await?;
         }
 
-        let applied = counted(files.len() - refusals.len(), "definition");
+        let applied = counted(read.len() - refusals.len(), "definition");
         if refusals.is_empty() {
             return Ok(format!("Applied {applied}"));
         }
@@ -98,31 +114,29 @@ impl Supervisor {
     async fn apply(
         &mut self,
         definition: &Definition,
-        comparison: &Comparison,
         lists: &Lists,
-        current: &mut Definitions,
+        files: &mut Files,
     ) -> Result<(), Failure> {
-        let (name, hash) = (&definition.name, definition.hash());
+        let name = &definition.name;
         let earlier = self.group.records.get(name);
-        let recorded_id = earlier.as_ref().and_then(|one| one.framework_id.as_ref());
-        let is_void = recorded_id.is_some_and(|id| lists.rules_out(id, name));
-        let found = comparison.found(&self.group.id);
-        let record = rules::applied(earlier.as_ref(), &hash, found.as_ref(), is_void);
-
-        let is_current = current.get(name).is_some_and(|one| one.hash() == hash);
-        if is_current && earlier.as_ref() == Some(&record) {
+        let reload = Reload {
+            group: &self.group.id,
+            principal: &self.group.cluster.principal(),
+            record: earlier.as_ref(),
+            current: files.current.get(name),
+        };
+        let applied = reload.apply(definition, lists);
+        let Some(record) = applied.map_err(|refusal| Failure::new(refusal.to_string()))? else {
             return Ok(());
-        }
+        };
 
         // The old scheduler stops first, or it could overwrite the new record.
         self.members.remove(name);
         let result = self.group.records.set(name, record).await;
         if result.is_ok() {
-            current.insert(name.clone(), definition.clone());
+            files.current.insert(name.clone(), definition.clone());
         }
-        if let Some(definition) = current.get(name) {
-            self.spawn(definition);
-        }
+        self.spawn(name, files);
         result
     }
 

@@ -4,9 +4,9 @@ use mesos_sdk::v1::types::task_status::Reason;
 use mesos_sdk::v1::types::{TaskState, TaskStatus};
 
 use crate::mesos::output::escaped;
-use crate::mesos::run::Arguments;
-use crate::mesos::run::definition::uris;
-use crate::mesos::run::scheduler::{Phase, Task};
+use service_core::Definition;
+use service_core::definition::uris;
+use service_core::scheduler::{Phase, Task};
 
 /// The whole message of an Apache agent without image support. Ours add the remedy themselves.
 const NO_IMAGES: &str = "Unsupported container image type: DOCKER";
@@ -103,17 +103,17 @@ pub fn stored_image(task: &Task, cause: &str) -> String {
     )
 }
 
-pub fn missing_program(program: &str, options: &Arguments) -> String {
-    let place = if options.image.is_some() {
+pub fn missing_program(program: &str, definition: &Definition) -> String {
+    let place = if definition.image.is_some() {
         "in the image"
     } else {
         "on the agent"
     };
-    let remedy = if !options.uri.is_empty() {
-        &download_causes(program, options).join(". ")
+    let remedy = if !definition.uri.is_empty() {
+        &download_causes(program, definition).join(". ")
     } else if program.contains('/') {
         "Local files are not uploaded: use --uri URL, or for a script: -- sh -c \"$(cat FILE)\""
-    } else if options.image.is_some() {
+    } else if definition.image.is_some() {
         "To pass the words after -- to the image's entrypoint, add --args"
     } else {
         "Install it there, or use --image or --uri"
@@ -122,11 +122,11 @@ pub fn missing_program(program: &str, options: &Arguments) -> String {
 }
 
 /// Why a task with `--uri` may not find its program. Only causes that fit the options are named.
-fn download_causes(program: &str, options: &Arguments) -> Vec<String> {
-    let files = uris::plain_files(&options.uri);
+fn download_causes(program: &str, definition: &Definition) -> Vec<String> {
+    let files = uris::plain_files(&definition.uri);
     let name = program.rsplit('/').next().unwrap_or(program);
     let is_downloaded = files.iter().any(|file| file == name);
-    let has_archive = uris::has_archive(&options.uri);
+    let has_archive = uris::has_archive(&definition.uri);
     let mut causes = Vec::new();
 
     if !is_downloaded && !files.is_empty() {
@@ -141,7 +141,7 @@ fn download_causes(program: &str, options: &Arguments) -> Vec<String> {
     }
 
     // An image can set another working directory, and a bare name is looked up in $PATH.
-    if options.image.is_some() || !program.contains('/') || program.starts_with('/') {
+    if definition.image.is_some() || !program.contains('/') || program.starts_with('/') {
         causes.push(
             "The files of --uri are in the sandbox: use -- sh -c '$MESOS_SANDBOX/FILE'".to_owned(),
         );
@@ -165,6 +165,7 @@ pub fn unpacked_program(program: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::mesos::run::arguments::tests::definition;
 
     fn ended(state: TaskState, message: &str) -> String {
         end(&TaskStatus {
@@ -195,7 +196,7 @@ mod tests {
             ("--uri /job.sh", "job.sh", "line ends", true),
             ("--uri /job.sh --image shop", "./job.sh", "line ends", true),
         ] {
-            let text = missing_program(program, &Arguments::of(&format!("{options} -- {program}")));
+            let text = missing_program(program, &definition(&format!("{options} -- {program}")));
             assert!(text.contains(advice), "{text}");
             assert_eq!(text.contains("$MESOS_SANDBOX"), suggests_sandbox, "{text}");
         }

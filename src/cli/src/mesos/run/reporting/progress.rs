@@ -2,6 +2,7 @@
 
 mod volumes;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use mesos_sdk::v1::types::Offer;
@@ -12,13 +13,13 @@ use tokio::time::sleep;
 
 use super::service_log::Log;
 use crate::mesos::cluster::Cluster;
+use crate::mesos::cluster::explanation::{self, Query};
 use crate::mesos::cluster::launch_phase;
-use crate::mesos::commands::explain::{self, Query};
 use crate::mesos::files::Route;
 use crate::mesos::model;
-use crate::mesos::run::definition::template::Template;
 use crate::mesos::run::refresh_leader;
-use crate::mesos::run::scheduler::{Task, Wait};
+use service_core::scheduler::{Task, Wait};
+use service_core::template::Template;
 
 /// Shorter waits are not reported.
 pub const QUIET_PERIOD: Duration = Duration::from_secs(3);
@@ -48,35 +49,41 @@ const REMEDIES: [(&str, &str); 6] = [
 
 pub struct Progress {
     log: Log,
-    template: Template,
+    /// That of the launch which the wait is for.
+    version: String,
     wait: watch::Sender<Option<Wait>>,
     /// Has one task during a wait.
     reporter: JoinSet<()>,
 }
 
 impl Progress {
-    pub fn new(log: Log, template: Template) -> Self {
+    pub fn new(log: Log) -> Self {
         Self {
             log,
-            template,
+            version: String::new(),
             wait: watch::Sender::new(None),
             reporter: JoinSet::new(),
         }
     }
 
-    pub fn update(&mut self, cluster: &Cluster, framework: &str, wait: Option<Wait>) {
+    pub fn update(
+        &mut self,
+        cluster: &Cluster,
+        framework: &str,
+        template: &Arc<Template>,
+        wait: Option<Wait>,
+    ) {
+        let is_same_version = self.version == template.version;
+        self.version.clone_from(&template.version);
         match (self.wait.send_replace(wait.clone()), wait) {
-            (None, None) | (Some(Wait::Offer(_)), Some(Wait::Offer(_))) => {}
+            (None, None) => {}
+            (Some(Wait::Offer(_)), Some(Wait::Offer(_))) if is_same_version => {}
             (Some(Wait::Launch(before)), Some(Wait::Launch(task))) if before.id == task.id => {}
             (Some(Wait::Hosts(before)), Some(Wait::Hosts(hosts))) if before == hosts => {}
             (_, None) => self.reporter = JoinSet::new(),
             (_, Some(Wait::Hosts(hosts))) => {
-                let reporting = volumes::report(
-                    self.log.clone(),
-                    cluster.clone(),
-                    self.template.clone(),
-                    hosts,
-                );
+                let reporting =
+                    volumes::report(self.log.clone(), cluster.clone(), template.clone(), hosts);
                 self.reporter = JoinSet::from_iter([reporting]);
             }
             (_, Some(Wait::Launch(task))) => {
@@ -92,7 +99,7 @@ impl Progress {
                     self.log.clone(),
                     cluster.clone(),
                     framework.to_owned(),
-                    self.template.clone(),
+                    template.clone(),
                     self.wait.subscribe(),
                 );
                 self.reporter = JoinSet::from_iter([reporting]);
@@ -132,13 +139,13 @@ async fn report_offers(
     log: Log,
     mut cluster: Cluster,
     framework: String,
-    template: Template,
+    template: Arc<Template>,
     wait: watch::Receiver<Option<Wait>>,
 ) {
     sleep(QUIET_PERIOD).await;
     let received = match &*wait.borrow() {
         Some(Wait::Offer(Some(small))) => format!("No offer fits; {}", describe(&small.offer)),
-        _ if !template.options.on.is_empty() => {
+        _ if !template.definition.on.is_empty() => {
             "No such agent has made an offer; compare --on with 'mesos agent show'".to_owned()
         }
         _ => "No offer has arrived".to_owned(),
@@ -147,7 +154,7 @@ async fn report_offers(
     if let Some(Wait::Offer(Some(small))) = &*wait.borrow()
         && let Some(port) = small.missing_port
     {
-        let remedy = if template.options.port == Some(Some(port)) {
+        let remedy = if template.definition.port == Some(Some(port)) {
             "Use --port without a number, and listen on $PORT"
         } else {
             "Give --publish only the container's port"
@@ -167,7 +174,7 @@ async fn report_offers(
     let mut printed = Vec::new();
     loop {
         refresh_leader(&mut cluster).await;
-        let answer = explain::answer_of(&cluster.master, &query, &REMEDIES).await;
+        let answer = explanation::answer_of(&cluster.master, &query, &REMEDIES).await;
         // Apache Mesos gives no reasons, and our own declines are not the cause.
         if answer.reasons.iter().any(|reason| reason != "filtered") && answer.reasons != printed {
             log.note(&answer.lines.join("\n"));

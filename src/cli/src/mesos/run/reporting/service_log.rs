@@ -6,8 +6,8 @@ use mesos_sdk::v1::types::{TaskState, TaskStatus};
 use super::messages;
 use crate::mesos::output::time;
 use crate::mesos::output::{counted, escaped, note};
-use crate::mesos::run::definition::template::Template;
-use crate::mesos::run::scheduler::{Report, Update};
+use service_core::scheduler::{Report, Update};
+use service_core::template::Template;
 
 const ROLLBACK: &str = "To roll back, stop this process and run the previous command with --update";
 const RETRY: &str = "To try again, change any task option, for example with --env ATTEMPT=2";
@@ -77,7 +77,8 @@ pub fn explain_old_replicas(log: &Log, update: Update, count: usize) {
     }
 }
 
-pub fn show(log: &Log, report: Report, template: &Template, healthy: usize, wanted: usize) {
+pub fn show(log: &Log, report: Report, template: &Template, healthy: usize) {
+    let wanted = template.definition.replicas();
     let state = if template.has_health_check() {
         "healthy"
     } else {
@@ -139,6 +140,14 @@ fn lines(log: &Log, report: Report, template: &Template) -> Vec<String> {
             let [rollback, retry] = log.remedies();
             return vec![line, rollback.to_owned(), retry.to_owned()];
         }
+        Report::UpdateOutlastsReboot => {
+            "A reboot has ended a new replica. The update continues, unless that happens again"
+                .to_owned()
+        }
+        Report::Restored(task) => format!(
+            "The update has failed, so {} has the old version of the replica that it replaces",
+            task.id
+        ),
         Report::UpdateComplete => "Update complete".to_owned(),
     };
     vec![line]

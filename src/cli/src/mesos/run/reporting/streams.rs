@@ -16,9 +16,9 @@ use crate::mesos::files::sandbox;
 use crate::mesos::files::{Cursor, INTERVAL, Route};
 use crate::mesos::output::{note, print};
 use crate::mesos::run::refresh_leader;
-use crate::mesos::run::scheduler::Task;
 use crate::mesos::run::session::Session;
 use crate::mesos::{Failure, Kind, asynchronously, model};
+use service_core::scheduler::Task;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How long reads are retried after the task has ended.

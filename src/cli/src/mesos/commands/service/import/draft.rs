@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use serde_json::Value;
+use service_core::definition::keys::Key;
+use service_core::definition::{Builder, Definition, Given, Spelling, file, values};
 
 use super::fields::Fields;
 use crate::mesos::output::{escaped, json_text};
-use crate::mesos::run::file;
 
 pub const NO_EQUIVALENT: &str = "service files have no such setting";
 
@@ -57,10 +58,10 @@ impl Draft {
     /// The service's part of the file, which the parser of service files accepts.
     pub fn finish(&mut self, id: &str, name: &str) -> String {
         let mut table = self.table(name);
-        if let Err(mistake) = file::parse(&table)
+        if let Err(mistake) = self.definition(name)
             && !self.is_withheld
         {
-            self.withhold("the definition", mistake.text);
+            self.withhold("the definition", mistake);
         }
         if self.is_withheld {
             let lines = table.lines().map(|line| format!("# {line}"));
@@ -71,6 +72,37 @@ impl Draft {
 
         let losses: String = self.losses.iter().map(loss_comment).collect();
         format!("# Marathon's app {}\n{losses}{table}", escaped(id))
+    }
+
+    /// What the table describes, or its mistake.
+    fn definition(&self, name: &str) -> Result<Definition, String> {
+        values::name(name).map_err(|expected| format!("the name '{name}': {expected}"))?;
+        let mut builder = Builder::new(Some(name), Spelling::File);
+        let mut set = |key: &str, given: Given<'_>| {
+            let known = Key::named(key).expect("the import writes only keys that exist");
+            let result = builder.set(known, given);
+            result.map_err(|invalid| file::explain(name, Some(key), &invalid))
+        };
+
+        for (key, value) in &self.keys {
+            for item in value
+                .as_array()
+                .map_or(std::slice::from_ref(value), Vec::as_slice)
+            {
+                match item {
+                    Value::Bool(_) => set(key, Given::On)?,
+                    Value::String(text) => set(key, Given::Text(text))?,
+                    number => set(key, Given::Text(&toml_value(number)))?,
+                }
+            }
+        }
+        for (key, entries) in [("env", &self.env), ("label", &self.labels)] {
+            for (entry, text) in entries {
+                set(key, Given::Entry(entry, text))?;
+            }
+        }
+        let finished = builder.finish();
+        finished.map_err(|invalid| file::explain(name, None, &invalid))
     }
 
     fn table(&self, name: &str) -> String {

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+use service_core::definition::task_labels;
 
 use super::draft::Draft;
 use super::fields::{Fields, Invalid};
 use super::ports::Port;
-use crate::mesos::run::task_labels;
 
 /// Parts of a variable's name that suggest a password.
 const SECRET_WORDS: [&str; 7] = [
@@ -58,8 +58,8 @@ fn labels(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
         let Value::String(text) = value else {
             return Err(Invalid(format!("'labels.{key}' must be a string")));
         };
-        match task_labels::parse(&key) {
-            Ok(_) => {
+        match task_labels::check_key(&key) {
+            Ok(()) => {
                 draft.labels.insert(key, text);
             }
             Err(reason) => draft.warn(format!("the label '{key}' is left out: {reason}")),

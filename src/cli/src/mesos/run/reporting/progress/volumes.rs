@@ -1,22 +1,23 @@
 //! Says why a host of a task with persistent volumes has no task.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
 use super::{Log, QUIET_PERIOD};
 use crate::mesos::cluster::Cluster;
-use crate::mesos::commands::reservation;
+use crate::mesos::cluster::reserved;
 use crate::mesos::model::{Agent, AgentState};
 use crate::mesos::output::escaped;
-use crate::mesos::run::definition::template::Template;
 use crate::mesos::run::refresh_leader;
+use service_core::template::Template;
 
 const LONGEST_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Prints each host's cause, and again whenever it changes.
-pub async fn report(log: Log, mut cluster: Cluster, template: Template, hosts: Vec<String>) {
+pub async fn report(log: Log, mut cluster: Cluster, template: Arc<Template>, hosts: Vec<String>) {
     let mut printed = BTreeMap::new();
     let mut interval = QUIET_PERIOD;
     loop {
@@ -48,9 +49,9 @@ fn cause(template: &Template, host: &str, agents: &[Agent]) -> String {
         return format!("its agent is {}", agent.state.as_str());
     }
 
-    let role = &template.options.role;
-    let reserved = reservation::of(agent);
-    for id in template.options.persistence_ids() {
+    let role = &template.definition.role;
+    let reserved = reserved::of(agent);
+    for id in template.definition.persistence_ids() {
         match reserved.iter().find(|one| one.is_volume(id, role)) {
             None => {
                 return format!(

@@ -1,0 +1,137 @@
+//! What to run: the typed description of a task or a service.
+//!
+//! [`keys`] has the name, rule and default of each option. The command line, a service [`mod@file`]
+//! and the import give their values to a [`Builder`], which validates the whole. [`version`]
+//! decides whether two definitions describe the same replica.
+
+mod builder;
+pub(crate) mod constraints;
+pub mod file;
+pub mod keys;
+mod mounts;
+mod ports;
+mod secrets;
+pub mod task_labels;
+#[cfg(test)]
+mod tests;
+pub mod uris;
+mod validation;
+pub mod values;
+pub mod version;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+pub use self::builder::{Builder, Given, Invalid, Spelling};
+pub use self::constraints::Constraint;
+pub use self::mounts::{Mount, Source};
+pub use self::ports::{Protocol, Published};
+pub use self::secrets::Secret;
+use crate::capacity::Size;
+
+/// By name.
+pub type Definitions = BTreeMap<String, Definition>;
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Containerizer {
+    #[default]
+    Mesos,
+    Docker,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub enum HealthCheck {
+    /// With a shell command.
+    Command(String),
+    /// With a path.
+    Http(String),
+    Tcp,
+}
+
+/// Each field has the meaning of the [key](keys::KEYS) with its name. Only a [`Builder`] fills in
+/// the defaults. It is not `Debug`, because variables can hold passwords.
+#[derive(Clone, Default)]
+pub struct Definition {
+    pub name: String,
+    /// `None` for a task that runs once.
+    pub replicas: Option<u16>,
+    pub command: Vec<String>,
+    pub image: Option<String>,
+    pub containerizer: Containerizer,
+    pub args: bool,
+    pub pull: bool,
+    pub uri: Vec<String>,
+    pub cpus: f64,
+    /// In megabytes.
+    pub mem: f64,
+    pub gpus: Option<u16>,
+    pub on: Vec<Constraint>,
+    pub grace_period: Option<Duration>,
+    pub env: BTreeMap<String, String>,
+    pub env_secret: BTreeMap<String, Secret>,
+    pub label: BTreeMap<String, String>,
+    pub volume: Vec<Mount>,
+    /// `Some(None)` stands for any port.
+    pub port: Option<Option<u16>>,
+    pub network: Option<String>,
+    pub publish: Vec<Published>,
+    pub discovery: bool,
+    pub endpoint_env: bool,
+    pub role: String,
+    pub user: Option<String>,
+    pub health: Option<HealthCheck>,
+    pub health_interval: Duration,
+    pub health_timeout: Duration,
+    pub health_start_period: Duration,
+    pub health_retries: u32,
+}
+
+impl Definition {
+    pub fn replicas(&self) -> usize {
+        self.replicas.unwrap_or(1).into()
+    }
+
+    pub fn has_health_check(&self) -> bool {
+        self.health.is_some()
+    }
+
+    pub fn size(&self) -> Size {
+        [self.cpus, self.mem, self.gpus.map_or(0.0, f64::from)]
+    }
+
+    /// The container's own network. `None` if it uses the agent's.
+    pub fn network(&self) -> Option<&str> {
+        let needs_bridge = self.containerizer == Containerizer::Docker && !self.publish.is_empty();
+        let default = needs_bridge.then_some("bridge");
+        let network = self.network.as_deref().or(default);
+        network.filter(|name| *name != "host")
+    }
+
+    /// The host names among the values of `on`.
+    pub fn hosts(&self) -> BTreeSet<&str> {
+        self.on.iter().filter_map(Constraint::hostname).collect()
+    }
+
+    /// The program to execute, unless it is the image's entrypoint.
+    pub fn program(&self) -> Option<&str> {
+        let first = self.command.first()?;
+        let is_argument = self.args || self.image.is_some() && first.starts_with('-');
+        (!is_argument).then_some(first)
+    }
+
+    /// Whether the image has the tag `latest` or none, and no digest.
+    pub fn has_latest_image(&self) -> bool {
+        let name = self.image.as_ref().and_then(|one| one.rsplit('/').next());
+        name.is_some_and(|name| name.split_once(':').is_none_or(|(_, tag)| tag == "latest"))
+    }
+
+    /// The name of a task that was given none: that of its program, or else of its image.
+    fn derived_name(&self) -> String {
+        let mut sources = self.program().into_iter().chain(self.image.as_deref());
+        let derived = sources.find_map(|path| {
+            let file = path.rsplit('/').next()?;
+            values::name(file.split([':', '@']).next()?).ok()
+        });
+        derived.unwrap_or_else(|| "task".to_owned())
+    }
+}

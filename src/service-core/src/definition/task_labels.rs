@@ -1,0 +1,59 @@
+//! A task's labels: those that `mesos run` sets itself, and those of `--label`.
+
+use outcomes::{declared, service};
+use proto::mesos::v1::Label;
+use stout::mesos_run;
+
+use super::Definition;
+use super::version::label;
+
+/// These two tell a drain which agents can take a replica.
+const ON_LABEL: &str = "mesos.service.on";
+const PORT_LABEL: &str = "mesos.service.port";
+
+pub fn check_key(key: &str) -> Result<(), &'static str> {
+    if key.is_empty() {
+        return Err("the label needs a key");
+    }
+    if is_reserved(key) {
+        return Err("'mesos run' sets this label itself, from its other options");
+    }
+    Ok(())
+}
+
+fn is_reserved(key: &str) -> bool {
+    let of_tasks = [
+        service::LABEL,
+        declared::REPLICAS,
+        declared::JOB,
+        ON_LABEL,
+        PORT_LABEL,
+        mesos_run::LABEL,
+    ];
+    let of_frameworks = ["mesos.service.replicas.", "mesos.run.", "mesos.run-"];
+    of_tasks.contains(&key) || of_frameworks.iter().any(|prefix| key.starts_with(prefix))
+}
+
+pub fn all(definition: &Definition) -> Vec<Label> {
+    let mut labels = match definition.replicas {
+        Some(replicas) => of_replica(replicas, definition),
+        None => vec![label(declared::JOB, true)],
+    };
+    labels.push(label(mesos_run::LABEL, mesos_run::LABEL_VALUE));
+
+    let own = definition.label.iter();
+    labels.extend(own.map(|(key, value)| label(key, value)));
+    labels
+}
+
+fn of_replica(replicas: u16, definition: &Definition) -> Vec<Label> {
+    let mut labels = vec![
+        label(service::LABEL, &definition.name),
+        label(declared::REPLICAS, replicas),
+    ];
+    labels.extend(definition.on.iter().map(|one| label(ON_LABEL, one)));
+
+    let ports = definition.fixed_ports().into_iter();
+    labels.extend(ports.map(|port| label(PORT_LABEL, port)));
+    labels
+}

@@ -1,0 +1,228 @@
+//! Refuses options that contradict each other, or that an agent would silently ignore.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use stout::names::counted;
+
+use super::keys::{HEALTH_CHECKS, KEYS};
+use super::{Containerizer, Definition, HealthCheck, Invalid, Protocol, Spelling, uris};
+
+type Rule = fn(&Definition, Spelling) -> Result<(), String>;
+
+const RULES: [Rule; 8] = [
+    downloads,
+    containerizer,
+    variables,
+    network,
+    repeated_ports,
+    mounts,
+    nesting,
+    pinning,
+];
+
+/// `given` has the keys that the user wrote, because a default needs no other key.
+pub fn validate(
+    definition: &Definition,
+    given: &BTreeSet<&str>,
+    spelling: Spelling,
+) -> Result<(), Invalid> {
+    if let Some(missing) = missing(definition, spelling) {
+        return Err(Invalid::Incomplete(missing));
+    }
+    companions(given, spelling)
+        .and_then(|()| RULES.iter().try_for_each(|rule| rule(definition, spelling)))
+        .map_err(Invalid::Combination)
+}
+
+fn missing(definition: &Definition, spelling: Spelling) -> Option<&'static str> {
+    let has_program = !definition.command.is_empty() || definition.image.is_some();
+    match spelling {
+        // Otherwise the user would depend on the account of whichever process leads.
+        Spelling::File if definition.user.is_none() => Some("a 'user', such as user = \"nobody\""),
+        Spelling::File if !has_program => Some("a 'command' or an 'image'"),
+        Spelling::CommandLine if !has_program => Some("a command after --, or --image"),
+        _ if definition.replicas.is_some() && definition.name.is_empty() => {
+            Some("--name with --replicas")
+        }
+        _ => None,
+    }
+}
+
+fn companions(given: &BTreeSet<&str>, spelling: Spelling) -> Result<(), String> {
+    let mut checks = HEALTH_CHECKS.iter().filter(|key| given.contains(*key));
+    if let (Some(one), Some(other)) = (checks.next(), checks.next()) {
+        let [one, other] = [one, other].map(|key| spelling.of(key));
+        return Err(format!("{one} cannot be combined with {other}"));
+    }
+
+    for key in KEYS.iter().filter(|key| given.contains(key.name)) {
+        if !key.needs.is_empty() && !key.needs.iter().any(|other| given.contains(other)) {
+            let others: Vec<_> = key.needs.iter().map(|other| spelling.of(other)).collect();
+            let (key, others) = (spelling.of(key.name), others.join(" or "));
+            return Err(format!("{key} needs {others}"));
+        }
+    }
+    Ok(())
+}
+
+fn downloads(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    if uris::have_same_name(&definition.uri) {
+        let uri = spelling.of("uri");
+        return Err(format!(
+            "Two {uri} options have the same file name, so one would replace the other"
+        ));
+    }
+    Ok(())
+}
+
+fn containerizer(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    if definition.containerizer != Containerizer::Docker {
+        return Ok(());
+    }
+
+    let [containerizer, image, secret, volume] =
+        ["containerizer", "image", "env-secret", "volume"].map(|key| spelling.of(key));
+    if definition.image.is_none() {
+        return Err(format!("{containerizer} docker needs {image}"));
+    }
+    if !definition.env_secret.is_empty() {
+        return Err(format!(
+            "The Docker containerizer can leave a variable of {secret} empty. \
+             Put the secret into a file on the agents, and use {volume} /DIRECTORY:PATH:ro"
+        ));
+    }
+    Ok(())
+}
+
+fn variables(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    let [port, env, secret] = ["port", "env", "env-secret"].map(|key| spelling.of(key));
+    let (plain, secrets) = (&definition.env, &definition.env_secret);
+
+    let is_set = |name: &&str| plain.contains_key(*name) || secrets.contains_key(*name);
+    if definition.port.is_some() && ["PORT", "PORT0"].iter().any(is_set) {
+        return Err(format!(
+            "{port} sets PORT and PORT0, so {env} cannot. For a fixed port, use {port} NUMBER"
+        ));
+    }
+    match plain.keys().find(|name| secrets.contains_key(*name)) {
+        Some(name) => Err(format!("Both {env} and {secret} set {name}")),
+        None => Ok(()),
+    }
+}
+
+fn network(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    let [port, publish, network, containerizer] =
+        ["port", "publish", "network", "containerizer"].map(|key| spelling.of(key));
+    let has_port = definition.port.is_some() || !definition.publish.is_empty();
+    match definition.network() {
+        None if !definition.publish.is_empty() => {
+            return Err(format!(
+                "{publish} needs a network of the container's own: add {network} \
+                 with a CNI network, or use Docker's bridge with {containerizer} docker. \
+                 On the agent's network, use {port}, and listen on $PORT"
+            ));
+        }
+        Some("none") if definition.containerizer == Containerizer::Docker && has_port => {
+            return Err(format!("With {network} none, a task has no ports"));
+        }
+        _ => {}
+    }
+
+    let [discovery, tcp, http] =
+        ["discovery", "health-tcp", "health-http"].map(|key| spelling.of(key));
+    if definition.discovery && !has_port {
+        return Err(format!("{discovery} needs {port} or {publish}"));
+    }
+    let connects = matches!(
+        definition.health,
+        Some(HealthCheck::Tcp | HealthCheck::Http(_))
+    );
+    if connects && definition.port.is_none() && definition.first_tcp_port().is_none() {
+        return Err(format!(
+            "{tcp} and {http} need {port}, or {publish} with a TCP port"
+        ));
+    }
+    Ok(())
+}
+
+fn repeated_ports(definition: &Definition, _: Spelling) -> Result<(), String> {
+    let published = definition.publish.iter();
+    let inside = published.clone().map(|one| (one.container, one.protocol));
+    if let Some((port, _)) = first_repeated(inside) {
+        return Err(format!("Port {port} of the container is published twice"));
+    }
+
+    let own = definition.port.flatten().map(|port| (port, Protocol::Tcp));
+    let outside = published.filter_map(|one| Some((one.host?, one.protocol)));
+    match first_repeated(outside.chain(own)) {
+        Some((port, _)) => Err(format!("Port {port} of the agent is used twice")),
+        None => Ok(()),
+    }
+}
+
+fn mounts(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    let [volume, uri] = ["volume", "uri"].map(|key| spelling.of(key));
+    let mut paths = definition.volume.iter().map(|mount| &mount.path);
+    if let Some(path) = first_repeated(paths.clone()) {
+        return Err(format!("Two {volume} options have the path '{path}'"));
+    }
+    if let Some(id) = first_repeated(definition.persistence_ids()) {
+        return Err(format!("Two {volume} options name the volume '{id}'"));
+    }
+
+    let files = uris::plain_files(&definition.uri);
+    match paths.find(|path| files.contains(path)) {
+        Some(path) => Err(format!("Both {uri} and {volume} use '{path}'")),
+        None => Ok(()),
+    }
+}
+
+/// Apache's Mesos containerizer mounts the host's directories last, in whatever order a task has them.
+fn nesting(definition: &Definition, _: Spelling) -> Result<(), String> {
+    if definition.containerizer != Containerizer::Mesos {
+        return Ok(());
+    }
+
+    let mounts = definition.volume.iter();
+    let (volumes, directories): (Vec<_>, Vec<_>) =
+        mounts.partition(|mount| mount.persistence_id().is_some());
+    for directory in directories {
+        let mut paths = volumes.iter().map(|volume| &volume.path);
+        if let Some(path) = paths.find(|path| Path::new(path).starts_with(&directory.path)) {
+            return Err(format!(
+                "The directory at '{}' would hide the persistent volume at '{path}' on an \
+                 agent of Apache Mesos. Mount one of them elsewhere",
+                directory.path
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn pinning(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    if !definition.is_pinned() {
+        return Ok(());
+    }
+
+    let [role, on] = ["role", "on"].map(|key| spelling.of(key));
+    if definition.role == "*" {
+        return Err(format!(
+            "A persistent volume belongs to a role: add its {role}. 'mesos volume list' shows it"
+        ));
+    }
+    let has_attribute = definition.on.iter().any(|one| one.hostname().is_none());
+    if definition.hosts().len() != definition.replicas() || has_attribute {
+        return Err(format!(
+            "A task with a persistent volume runs only on that volume's host. \
+             Name {} with {on}, one for each task, and no attribute",
+            counted(definition.replicas(), "host")
+        ));
+    }
+    Ok(())
+}
+
+fn first_repeated<T: Ord + Clone>(mut items: impl Iterator<Item = T>) -> Option<T> {
+    let mut seen = BTreeSet::new();
+    items.find(|item| !seen.insert(item.clone()))
+}

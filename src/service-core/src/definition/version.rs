@@ -1,0 +1,197 @@
+//! Hashes of the task options, from which [`outcomes::version`] computes the version.
+//!
+//! The framework has a label for each option, so a later start can name what has changed.
+//! Later releases must compute the same, so a new option must have no label unless it is given.
+
+use std::collections::BTreeSet;
+
+use outcomes::version::{LABEL_PREFIX, hash, of_labels};
+use proto::mesos::v1::Label;
+use serde_json::{Value, json};
+
+use super::{Containerizer, Definition, HealthCheck};
+
+pub fn label(key: &str, value: impl ToString) -> Label {
+    Label {
+        key: key.to_owned(),
+        value: Some(value.to_string()),
+    }
+}
+
+pub fn labels(definition: &Definition) -> Vec<Label> {
+    let constraints: BTreeSet<_> = definition.on.iter().map(ToString::to_string).collect();
+    // The hosts of a pinned service are its scale, so another host must not restart its replicas.
+    let has_constraints = !constraints.is_empty() && !definition.is_pinned();
+    let (script, path, is_tcp) = match &definition.health {
+        Some(HealthCheck::Command(script)) => (Some(script), None, false),
+        Some(HealthCheck::Http(path)) => (None, Some(path), false),
+        other => (None, None, other.is_some()),
+    };
+    let mut values = vec![
+        ("command", json!(definition.command)),
+        ("image", json!(definition.image)),
+        ("cpus", json!(definition.cpus)),
+        ("mem", json!(definition.mem)),
+        ("env", json!(definition.env)),
+        (
+            "port",
+            json!(definition.port.map(|number| number.unwrap_or(0))),
+        ),
+        ("health-cmd", json!(script)),
+        ("health-http", json!(path)),
+        ("health-tcp", json!(is_tcp)),
+        (
+            "health-interval",
+            json!(definition.health_interval.as_secs_f64()),
+        ),
+        (
+            "health-timeout",
+            json!(definition.health_timeout.as_secs_f64()),
+        ),
+        (
+            "health-start-period",
+            json!(definition.health_start_period.as_secs_f64()),
+        ),
+        ("health-retries", json!(definition.health_retries)),
+        (
+            "uri",
+            json!((!definition.uri.is_empty()).then_some(&definition.uri)),
+        ),
+        ("gpus", json!(definition.gpus)),
+        ("on", json!(has_constraints.then_some(constraints))),
+        (
+            "grace-period",
+            json!(definition.grace_period.map(|period| period.as_secs_f64())),
+        ),
+        ("pull", json!(definition.pull.then_some(true))),
+        ("args", json!(definition.args.then_some(true))),
+        (
+            "endpoint-env",
+            json!(definition.endpoint_env.then_some(true)),
+        ),
+    ];
+    values.extend(container_values(definition));
+    values.retain(|(_, value)| !value.is_null());
+
+    let labels = values.into_iter().map(|(option, value)| {
+        let hash = hash(&json!([definition.name, value]));
+        label(&format!("{LABEL_PREFIX}{option}"), format!("{hash:016x}"))
+    });
+    labels.collect()
+}
+
+/// Each is null unless its option is given.
+fn container_values(definition: &Definition) -> [(&'static str, Value); 8] {
+    let is_docker = definition.containerizer == Containerizer::Docker;
+    let published: Vec<_> = definition.publish.iter().map(ToString::to_string).collect();
+    let mounts: BTreeSet<_> = definition.volume.iter().map(ToString::to_string).collect();
+    let unless_empty = |value: Value| {
+        let is_empty = value == json!([]) || value == json!({});
+        if is_empty { Value::Null } else { value }
+    };
+
+    [
+        ("containerizer", json!(is_docker.then_some("docker"))),
+        // Otherwise a takeover without `--user` would silently launch as the image's user.
+        (
+            "user",
+            json!(definition.user.as_ref().filter(|_| is_docker)),
+        ),
+        ("network", json!(definition.network())),
+        ("publish", unless_empty(json!(published))),
+        ("discovery", json!(definition.discovery.then_some(true))),
+        ("volume", unless_empty(json!(mounts))),
+        ("label", unless_empty(json!(definition.label))),
+        ("env-secret", unless_empty(json!(definition.env_secret))),
+    ]
+}
+
+pub fn of_definition(definition: &Definition) -> String {
+    of_labels(
+        labels(definition)
+            .iter()
+            .map(|label| (label.key.as_str(), label.value())),
+    )
+}
+
+impl Definition {
+    /// Covers all that the definition says. ZooKeeper stores it, so it must never change.
+    pub fn hash(&self) -> String {
+        let labels = labels(self).into_iter();
+        let mut labels: Vec<_> = labels.map(|label| (label.key, label.value)).collect();
+        labels.sort();
+
+        let owner = (&self.role, &self.user);
+        let all = json!([labels, self.replicas, owner, self.hosts()]);
+        format!("{:016x}", hash(&all))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_task_option_changes_the_version_and_no_other_option_does() {
+        let base = "--name web --replicas 3 --image shop:1";
+        let mut seen = BTreeSet::from([of_definition(&Definition::of(base))]);
+        for (words, is_new) in [
+            ("--replicas 5", false),
+            ("--uri /a", true),
+            ("--gpus 1", true),
+            ("--on a --on b", true),
+            ("--on b --on a", false),
+            ("--grace-period 3s", true),
+            ("--pull", true),
+            ("--args", true),
+            ("--user shop --containerizer mesos --network host", false),
+            ("--containerizer docker", true),
+            ("--containerizer docker --user shop", true),
+            ("--containerizer docker -p 80", true),
+            ("--containerizer docker -p 80/tcp --network bridge", false),
+            ("--network web", true),
+            ("--discovery", true),
+            ("--endpoint-env", true),
+            ("-l a=1", true),
+            ("--env-secret A=b", true),
+            ("--env-secret A=b#c", true),
+            ("-v /a:/b", true),
+            ("-v /a:/b:ro", true),
+            ("-v db:/b --on a", true),
+            ("-v db:/b/ --on a --on b", false),
+        ] {
+            let version = of_definition(&Definition::of(&format!("{base} {words}")));
+            assert_eq!(seen.insert(version), is_new, "{words}");
+        }
+    }
+
+    #[test]
+    fn the_labels_are_those_that_running_services_have() {
+        let definition = Definition::of(
+            "--name web --replicas 3 --image busybox -e B=2 -e A=1 --port --health-http / -- httpd -f",
+        );
+        assert_eq!(of_definition(&definition), "55dbc8fe");
+
+        let lines: Vec<_> = labels(&definition)
+            .iter()
+            .map(|label| format!("{}={}", label.key, label.value()))
+            .collect();
+        assert_eq!(
+            lines,
+            [
+                "mesos.run.command=42fbcab83e0c6f3e",
+                "mesos.run.image=a5ecc9fd471843b3",
+                "mesos.run.cpus=f450b605a000a11f",
+                "mesos.run.mem=dc7577401d945dd5",
+                "mesos.run.env=4ab8c04141f615a2",
+                "mesos.run.port=486741628b6d70ce",
+                "mesos.run.health-http=09b619d97e136892",
+                "mesos.run.health-tcp=b7629ce114a79764",
+                "mesos.run.health-interval=e1559460c19b60fa",
+                "mesos.run.health-timeout=4a20450e3ce8f027",
+                "mesos.run.health-start-period=d4984b13aeb646e5",
+                "mesos.run.health-retries=374af037933c1ee8"
+            ]
+        );
+    }
+}

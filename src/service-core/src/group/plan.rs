@@ -1,0 +1,177 @@
+//! Compares a definition with the master's lists: what a reload would do.
+
+use outcomes::declared;
+use stout::names::counted;
+
+use super::rules::{self, Found, Record, State};
+use crate::Definition;
+use crate::lists::{Framework, Lists};
+use crate::takeover::{self, Permissions, Refusal};
+use crate::volume_claims::{self, Claims};
+
+/// A file always allows an update. The caller decides whether a connected scheduler is in the way.
+const OF_FILES: Permissions = Permissions {
+    update: true,
+    force: true,
+};
+
+pub struct Comparison<'a> {
+    pub framework: Option<&'a Framework>,
+    /// The task options that differ. The labels have only hashes, so no value is known.
+    changed_keys: Vec<String>,
+    /// How the number of replicas or their hosts differ.
+    scale: Option<String>,
+    /// The volumes that the service would no longer use.
+    left_behind: Claims,
+}
+
+/// What a leader knows of one service at a reload.
+pub struct Reload<'a> {
+    pub group: &'a str,
+    pub principal: &'a str,
+    pub record: Option<&'a Record>,
+    /// The definition that the process had before.
+    pub current: Option<&'a Definition>,
+}
+
+impl<'a> Comparison<'a> {
+    /// Of several frameworks with the name, only that of the `record` counts.
+    pub fn new(
+        definition: &Definition,
+        lists: &'a Lists,
+        principal: &str,
+        record: Option<&Record>,
+    ) -> Result<Self, Refusal> {
+        let recorded_id = record.and_then(|record| record.framework_id.as_ref());
+        let mut namesakes = lists.namesakes(&definition.name);
+        if namesakes.iter().any(|one| Some(&one.id) == recorded_id) {
+            namesakes.retain(|one| Some(&one.id) == recorded_id);
+        }
+
+        let framework = takeover::choose(namesakes, definition, principal, OF_FILES)?;
+        volume_claims::check_conflict(definition, framework, lists.others(&definition.name))?;
+
+        // The labels can be older than the record, and a refusal would leave the service without
+        // a scheduler. A record without an ID has not been compared with this framework.
+        if let Some(found) = framework
+            && !record.is_some_and(|record| record.has_applied(definition, &found.id))
+        {
+            volume_claims::check_move(definition, found, lists)?;
+        }
+
+        let changed = framework.map(|found| takeover::changed_keys(found, definition));
+        let before = framework.map(volume_claims::listed).unwrap_or_default();
+        Ok(Self {
+            changed_keys: changed.unwrap_or_default(),
+            scale: framework.and_then(|found| scale(definition, found)),
+            left_behind: &before - &volume_claims::claims(definition),
+            framework,
+        })
+    }
+
+    pub fn matches(&self) -> bool {
+        self.framework.is_some() && self.changed_keys.is_empty() && self.scale.is_none()
+    }
+
+    pub(crate) fn found(&self, group: &str) -> Option<Found> {
+        let framework = self.framework?;
+        Some(Found {
+            id: framework.id.clone(),
+            is_ours: framework.group() == Some(group),
+            is_connected: framework.connected,
+            matches: self.matches(),
+        })
+    }
+
+    /// Refuses a framework whose connected scheduler is not `is_ours`, judged by its group.
+    pub fn unless_held(self, is_ours: impl Fn(&str) -> bool) -> Result<Self, Refusal> {
+        match self.framework {
+            Some(found) if found.connected && !found.group().is_some_and(is_ours) => {
+                Err(Refusal::Held(found.hostname.clone()))
+            }
+            _ => Ok(self),
+        }
+    }
+
+    /// One word, and its details.
+    pub fn action(&self, definition: &Definition) -> (&'static str, String) {
+        let Some(framework) = self.framework else {
+            return ("start", counted(definition.replicas(), "replica"));
+        };
+
+        let mut changes = self.changed_keys.clone();
+        changes.extend(self.scale.clone());
+        let mut details = changes.join(", ");
+        if !self.left_behind.is_empty() {
+            let volumes = volume_claims::describe(&self.left_behind);
+            details += &format!("; leaves the data in {volumes} behind");
+        }
+
+        let has_failed = framework.versions().is_some_and(|one| one.has_failed);
+        match self.scale {
+            _ if !self.changed_keys.is_empty() => ("update", details),
+            Some(_) => ("scale", details),
+            None if !framework.connected => ("take-over", "no scheduler is connected".to_owned()),
+            None if has_failed => ("none", "its update has failed".to_owned()),
+            None => ("none", String::new()),
+        }
+    }
+}
+
+impl Reload<'_> {
+    /// The record to store before the service's scheduler restarts with `definition`. `None` if
+    /// the scheduler can go on as it is.
+    pub fn apply(&self, definition: &Definition, lists: &Lists) -> Result<Option<Record>, Refusal> {
+        let comparison = Comparison::new(definition, lists, self.principal, self.record)?;
+        let found = comparison
+            .unless_held(|id| id == self.group)?
+            .found(self.group);
+
+        let hash = definition.hash();
+        let recorded_id = self.record.and_then(|one| one.framework_id.as_ref());
+        let is_void = recorded_id.is_some_and(|id| lists.rules_out(id, &definition.name));
+        let record = rules::applied(self.record, &hash, found.as_ref(), is_void);
+        if let (None, Some(id)) = (found, &record.framework_id) {
+            self.check_unlisted_move(definition, id)?;
+        }
+
+        let is_current = self.current.is_some_and(|one| one.hash() == hash);
+        Ok((!is_current || self.record != Some(&record)).then_some(record))
+    }
+
+    /// A new leader does not list a service whose hosts are down, which is just when a user may
+    /// change them. Only the applied definition then shows where the data is.
+    fn check_unlisted_move(&self, definition: &Definition, id: &str) -> Result<(), Refusal> {
+        let is_recorded =
+            |one: &Definition| self.record.is_some_and(|r| r.definition == one.hash());
+        match self.current.filter(|current| is_recorded(current)) {
+            _ if is_recorded(definition) => Ok(()),
+            Some(applied) => {
+                let before = volume_claims::claims(applied);
+                Ok(volume_claims::check_change(&before, definition, id)?)
+            }
+            None if definition.is_pinned() => Err(Refusal::UnknownVolumes),
+            None => Ok(()),
+        }
+    }
+}
+
+impl Record {
+    fn has_applied(&self, definition: &Definition, framework_id: &str) -> bool {
+        self.state == State::Running
+            && self.framework_id.as_deref() == Some(framework_id)
+            && self.definition == definition.hash()
+    }
+}
+
+fn scale(definition: &Definition, framework: &Framework) -> Option<String> {
+    let key = declared::framework_key(&definition.name);
+    let before = framework.label_values(&key).next().unwrap_or("?");
+    let after = definition.replicas().to_string();
+    if before != after {
+        return Some(format!("replicas from {before} to {after}"));
+    }
+
+    let is_moved = volume_claims::claims(definition) != volume_claims::listed(framework);
+    is_moved.then(|| "the volumes' hosts".to_owned())
+}

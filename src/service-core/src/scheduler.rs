@@ -1,0 +1,391 @@
+//! Decides which tasks of one framework are launched and killed. An input goes in, and effects come out.
+//!
+//! ```text
+//!  launch ──► Launching ──► Running ──► Stopping ──► forgotten
+//!                              ▲   terminal, unreachable │
+//!                              └─────────────────────────┘ reported as running again
+//! ```
+//!
+//! * Any call can be lost. Tasks are reconciled after each subscription and periodically, and kills are repeated.
+//! * Every update is acknowledged, and may arrive twice. A task ID is never reused.
+//! * Every offer is answered, and offers are suppressed unless a task is missing.
+//! * An unreachable replica is replaced. If it returns, `surplus` decides which one to kill.
+//! * `update` replaces the replicas that have other options. If it fails, `restoration` keeps the old ones.
+//! * A service with persistent volumes has one replica on each of its `hosts`.
+//! * A single task is launched again only if a status proves that it never started.
+
+mod confirmation;
+mod hosts;
+mod offers;
+mod reboots;
+mod restoration;
+mod surplus;
+mod tasks;
+#[cfg(test)]
+mod tests;
+mod update;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use outcomes::version;
+use proto::mesos::v1::{Offer, OfferId, TaskStatus};
+
+use self::confirmation::Confirmation;
+use self::reboots::Reboot;
+use self::restoration::Restoration;
+pub use self::tasks::{Phase, Task};
+pub use self::update::Update;
+use super::Definition;
+use super::capacity::Agents;
+use super::placement::{Launch, Placement};
+use super::pulls::Pulls;
+use super::template::Template;
+
+const RECONCILE_INTERVAL: Duration = Duration::from_secs(15);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Goal {
+    Once,
+    Replicas(usize),
+    /// The single task has ended, or must end.
+    Stop,
+}
+
+/// What a process knows at its start.
+#[derive(Default)]
+pub struct Start {
+    pub tasks: Vec<Task>,
+    /// The IDs of those that have a health check.
+    pub checked: Vec<String>,
+    /// The IDs of the live and ended tasks that are known to predate the update.
+    pub earlier: BTreeSet<String>,
+    /// The version of the tasks whose ID has none.
+    pub implicit_version: Option<String>,
+    pub update: Update,
+    /// How long an agent waits for a ping before it reregisters, if that is known.
+    pub agent_timeout: Option<Duration>,
+    /// The versions of the service that this process knows.
+    pub history: Vec<Arc<Template>>,
+}
+
+pub enum Input {
+    Subscribed,
+    Disconnected,
+    Offers(Vec<Offer>),
+    InverseOffers(Vec<OfferId>),
+    Update(Box<TaskStatus>),
+    /// The response to [`Effect::ListAgents`].
+    Agents(Agents),
+    /// Kill the single task.
+    Interrupt,
+    Tick,
+}
+
+#[derive(Debug)]
+pub enum Effect {
+    Launch(Launch),
+    Decline(Vec<OfferId>),
+    /// No part of these offers can ever hold a task.
+    DeclineUnfit(Vec<OfferId>),
+    /// Other schedulers get these offers meanwhile.
+    DeclineUntilRevive(Vec<OfferId>),
+    DeclineInverse(Vec<OfferId>),
+    Acknowledge(Box<TaskStatus>),
+    /// Without tasks, it asks for all that the master knows.
+    Reconcile(Vec<Task>),
+    Kill(Task),
+    Revive,
+    Suppress,
+    ListAgents,
+    /// Adds the label that tells later processes of the failure.
+    RecordFailedUpdate {
+        wants_offers: bool,
+    },
+    Report(Report),
+}
+
+/// What the user is told.
+#[derive(Debug)]
+pub enum Report {
+    /// It is new, or its phase or health has changed.
+    Changed(Task),
+    /// It is being killed because there are too many.
+    Surplus(Task),
+    /// The single task's agent is away.
+    Unreachable(Task),
+    /// It no longer counts. There is no status if its agent has been away for too long.
+    Ended(Task, Option<Box<TaskStatus>>),
+    Backoff(Duration),
+    /// It asked the registry and did not start, so another task will use the agent's store.
+    Relaunching(Task),
+    /// It runs a stored image, because its predecessor failed with this message.
+    StoredImage(Task, String),
+    /// With the number of old replicas.
+    UpdateStarted(usize),
+    /// It is being killed because it is old.
+    Replaced(Task),
+    /// This replica's agent is not active.
+    UpdateWaits(Task),
+    /// With the host name of an agent that has room, but has not offered it.
+    UpdateAwaitsOffer(String),
+    /// The new version would not fit on the host of this pinned replica.
+    UpdateLacksRoom(Task),
+    /// With the ID of the new replica that failed, and the number of old replicas.
+    UpdateFailed(String, usize),
+    /// A reboot has ended a new replica, and the update continues.
+    UpdateOutlastsReboot,
+    /// After a failed update, this replica has the old version of one that was lost.
+    Restored(Task),
+    UpdateComplete,
+}
+
+/// What keeps the goal from being reached.
+#[derive(Clone)]
+pub enum Wait {
+    /// With the last offer that was too small.
+    Offer(Option<Box<SmallOffer>>),
+    /// With the hosts of a pinned task or service that have no task.
+    Hosts(Vec<String>),
+    Launch(Box<Task>),
+}
+
+#[derive(Clone)]
+pub struct SmallOffer {
+    pub offer: Offer,
+    /// A fixed port that the offer lacks, unless an update explains that.
+    pub missing_port: Option<u16>,
+}
+
+pub struct Scheduler {
+    goal: Goal,
+    template: Arc<Template>,
+    placement: Placement,
+    restoration: Restoration,
+    tasks: BTreeMap<String, Task>,
+    confirmation: Confirmation,
+    update: Update,
+    implicit_version: String,
+    /// The agent that the update last reported waiting for.
+    awaited_agent: Option<String>,
+    agent_timeout: Option<Duration>,
+    /// The tasks whose failure does not end an update.
+    excused: BTreeSet<String>,
+    /// The first reboot that has ended a new replica during the update.
+    reboot: Option<Reboot>,
+    /// The versions that are known to have a health check.
+    checked_versions: BTreeSet<String>,
+    is_offered_gpus: bool,
+    /// The agents whose last offer satisfied `--on`.
+    allowed_agents: BTreeSet<String>,
+    is_subscribed: bool,
+    /// The framework subscribes with its role suppressed, and the SDK keeps that setting across subscriptions.
+    wants_offers: bool,
+    /// The version that offers were last compared with.
+    sought_version: String,
+    too_small: Option<Box<SmallOffer>>,
+    next_reconciliation: Duration,
+    next_hostname_list: Duration,
+    now: Duration,
+    effects: Vec<Effect>,
+}
+
+impl Scheduler {
+    pub fn new(goal: Goal, template: Arc<Template>, start: Start, seed: u64) -> Self {
+        let first_launches = match goal {
+            _ if !start.tasks.is_empty() => 0,
+            Goal::Replicas(wanted) => wanted,
+            Goal::Once | Goal::Stop => 1,
+        };
+        let pulls = Pulls::new(&template.definition, first_launches);
+        let tasks = start.tasks.into_iter().map(|task| (task.id.clone(), task));
+
+        let implicit = start
+            .implicit_version
+            .unwrap_or_else(|| template.version.clone());
+        let checked_versions = start
+            .checked
+            .iter()
+            .map(|id| version::of_task(id).unwrap_or(&implicit).to_owned())
+            .chain(
+                template
+                    .has_health_check()
+                    .then(|| template.version.clone()),
+            )
+            .collect();
+
+        Self {
+            goal,
+            is_offered_gpus: template.definition.gpus.is_some(),
+            allowed_agents: BTreeSet::new(),
+            placement: Placement::new(pulls, seed),
+            restoration: Restoration::new(&template, start.history),
+            sought_version: template.version.clone(),
+            template,
+            reboot: None,
+            tasks: tasks.collect(),
+            confirmation: Confirmation::default(),
+            update: start.update,
+            implicit_version: implicit,
+            awaited_agent: None,
+            excused: start.earlier,
+            checked_versions,
+            agent_timeout: start.agent_timeout,
+            is_subscribed: false,
+            wants_offers: false,
+            too_small: None,
+            next_reconciliation: Duration::ZERO,
+            next_hostname_list: Duration::ZERO,
+            now: Duration::ZERO,
+            effects: Vec::new(),
+        }
+    }
+
+    /// `now` is the time since the start. The effects must be executed in order.
+    pub fn handle(&mut self, now: Duration, input: Input) -> Vec<Effect> {
+        self.now = now;
+        match input {
+            Input::Subscribed => self.subscribed(),
+            Input::Disconnected => {
+                self.is_subscribed = false;
+                self.confirmation = Confirmation::default();
+            }
+            Input::Offers(offers) => self.answer_offers(offers),
+            // Accepting would promise to leave the machine, but tasks move only when they are drained.
+            Input::InverseOffers(ids) => self.effects.push(Effect::DeclineInverse(ids)),
+            Input::Update(status) => {
+                self.apply_status(&status);
+                self.effects.push(Effect::Acknowledge(status));
+            }
+            Input::Agents(agents) => self.set_agents(agents),
+            Input::Interrupt => {
+                self.goal = Goal::Stop;
+                self.next_reconciliation = now;
+            }
+            Input::Tick => {}
+        }
+        if self.is_subscribed {
+            // This comes before REVIVE, so that the master reports existing tasks before it sends an offer.
+            if now >= self.next_reconciliation {
+                self.reconcile();
+            }
+            self.abandon_silent_tasks();
+            if let Goal::Replicas(wanted) = self.goal {
+                self.advance_update(wanted);
+                self.forget_replaced_losses(wanted);
+                self.kill_unwanted(wanted);
+            }
+            self.ask_for_hostnames();
+            self.request_offers();
+        }
+        std::mem::take(&mut self.effects)
+    }
+
+    fn subscribed(&mut self) {
+        self.is_subscribed = true;
+        self.next_reconciliation = self.now;
+        // Time without a master does not count against an agent.
+        for task in self.tasks.values_mut() {
+            task.unconfirmed_since = None;
+            task.abandon_at = None;
+            task.unreachable_since = task.unreachable_since.and(Some(self.now));
+        }
+
+        // The call may have been lost.
+        if self.update == Update::Failed {
+            self.record_failed_update();
+        }
+        // The master may still have the filters of the last search.
+        if self.wants_offers {
+            self.placement.end_search();
+            self.reconcile();
+            self.effects.push(Effect::Revive);
+        }
+    }
+
+    fn kill_unwanted(&mut self, wanted: usize) {
+        let has_killed = self.tasks.values().any(|task| task.is_killed);
+        let action = if self.update == Update::Rolling && has_killed {
+            Self::repeat_kills
+        } else if self.has_replicas_to_replace() && self.is_stable(wanted) {
+            Self::kill_old_replica
+        } else if !self.has_replicas_to_replace() && self.has_surplus(wanted) {
+            Self::remove_surplus
+        } else {
+            self.confirmation = Confirmation::default();
+            return;
+        };
+
+        if let Some(agents) = self.confirm() {
+            action(self, wanted, &agents);
+        }
+    }
+
+    fn reconcile(&mut self) {
+        self.next_reconciliation = self.now + RECONCILE_INTERVAL;
+        self.set_deadlines_of_silent_tasks();
+        for task in self.tasks.values_mut() {
+            task.unconfirmed_since.get_or_insert(self.now);
+            if self.goal == Goal::Stop {
+                self.effects.push(Effect::Kill(task.clone()));
+            }
+        }
+        // Only the first form reports a launch that was lost, and only the second a task that we have forgotten.
+        if !self.tasks.is_empty() {
+            self.effects
+                .push(Effect::Reconcile(self.tasks.values().cloned().collect()));
+        }
+        self.effects.push(Effect::Reconcile(Vec::new()));
+    }
+
+    fn definition(&self) -> &Definition {
+        &self.template.definition
+    }
+
+    pub fn live(&self) -> impl Iterator<Item = &Task> {
+        self.tasks
+            .values()
+            .filter(|task| task.phase != Phase::Stopping)
+    }
+
+    fn is_healthy(&self, task: &Task) -> bool {
+        task.phase == Phase::Running && self.passes_check(task)
+    }
+
+    fn passes_check(&self, task: &Task) -> bool {
+        task.healthy
+            .unwrap_or_else(|| !self.checked_versions.contains(self.version_of(&task.id)))
+    }
+
+    fn version_of<'a>(&'a self, id: &'a str) -> &'a str {
+        version::of_task(id).unwrap_or(&self.implicit_version)
+    }
+
+    fn report(&mut self, report: Report) {
+        self.effects.push(Effect::Report(report));
+    }
+
+    pub fn healthy_count(&self) -> usize {
+        self.live().filter(|task| self.is_healthy(task)).count()
+    }
+
+    pub fn is_finished(&self) -> bool {
+        self.goal == Goal::Stop && self.tasks.is_empty()
+    }
+
+    pub fn wait(&self) -> Option<Wait> {
+        if !self.is_subscribed {
+            return None;
+        }
+        if let Some(task) = self.live().find(|task| task.phase == Phase::Launching) {
+            return Some(Wait::Launch(Box::new(task.clone())));
+        }
+        if self.wants_offers && self.is_pinned() {
+            let hosts = self.vacant_hosts().into_iter().map(str::to_owned);
+            return Some(Wait::Hosts(hosts.collect()));
+        }
+        (self.wants_offers && !self.placement.waits_for_better_agent())
+            .then(|| Wait::Offer(self.too_small.clone()))
+    }
+}

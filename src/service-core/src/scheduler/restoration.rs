@@ -1,0 +1,131 @@
+//! After a failed update, replaces a lost old replica with its own version.
+//!
+//! Otherwise every crash and every lost agent would turn a working replica into a broken one.
+//! A replica that somebody kills gets the new version, because that finishes an update by hand.
+//! A service with volumes is left out: the new version may have changed the data on that host.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use outcomes::version;
+use proto::mesos::v1::task_status::Reason;
+use proto::mesos::v1::{TaskState, TaskStatus};
+
+use super::{Phase, Report, Scheduler, Task, Update};
+use crate::template::Template;
+
+pub struct Restoration {
+    /// The other versions that this process can launch.
+    templates: BTreeMap<String, Arc<Template>>,
+    /// The version of each old replica that was lost and not restored, by its task ID.
+    lost: BTreeMap<String, String>,
+}
+
+impl Restoration {
+    pub fn new(current: &Template, history: Vec<Arc<Template>>) -> Self {
+        let wanted = &current.definition;
+        let usable = history.into_iter().filter(|old| {
+            // Without `gpus`, the framework lacks the capability to be offered any.
+            let can_be_offered = old.definition.gpus.is_none() || wanted.gpus.is_some();
+            old.version != current.version
+                && old.definition.role == wanted.role
+                && !old.definition.is_pinned()
+                && !wanted.is_pinned()
+                && can_be_offered
+        });
+        let templates = usable.map(|old| {
+            // Drains read the wanted number from the tasks' labels.
+            let mut template = Arc::unwrap_or_clone(old);
+            template.definition.replicas = wanted.replicas;
+            (template.version.clone(), Arc::new(template))
+        });
+        Self {
+            templates: templates.collect(),
+            lost: BTreeMap::new(),
+        }
+    }
+}
+
+impl Scheduler {
+    /// Called before the status changes the task.
+    pub(super) fn note_loss(&mut self, status: &TaskStatus) {
+        let id = &status.task_id.value;
+        let Some(task) = self.tasks.get(id) else {
+            // An unreachable replica has returned.
+            if status.state() == TaskState::TaskRunning {
+                self.restoration.lost.remove(id);
+            }
+            return;
+        };
+
+        let is_lost = match status.state() {
+            TaskState::TaskStaging | TaskState::TaskStarting | TaskState::TaskRunning => false,
+            // Neither a health check nor a drain asks for the new version.
+            TaskState::TaskKilling | TaskState::TaskKilled => {
+                status.healthy.or(task.healthy) == Some(false)
+                    || status.reason() == Reason::AgentDraining
+            }
+            _ => true,
+        };
+        if is_lost {
+            self.note_silent_loss(&task.clone());
+        }
+    }
+
+    pub(super) fn note_silent_loss(&mut self, task: &Task) {
+        // A task that is stopping was counted when it began to stop.
+        let version = self.version_of(&task.id).to_owned();
+        if task.phase != Phase::Stopping && self.restoration.templates.contains_key(&version) {
+            self.restoration.lost.insert(task.id.clone(), version);
+        }
+    }
+
+    /// A loss stays due until its replacement has proven itself, because that may fail the update.
+    pub(super) fn forget_replaced_losses(&mut self, wanted: usize) {
+        if !self.restoration.lost.is_empty() && self.is_stable(wanted) {
+            self.restoration.lost.clear();
+        }
+    }
+
+    /// A version that has no healthy replica left is no safer than the new one.
+    fn version_to_restore(&self) -> Option<&str> {
+        let mut lost = self
+            .restoration
+            .lost
+            .values()
+            .filter(|_| self.update == Update::Failed);
+        let version = lost.find(|version| {
+            let mut healthy = self.live().filter(|task| self.is_healthy(task));
+            healthy.any(|task| self.version_of(&task.id) == *version)
+        });
+        version.map(String::as_str)
+    }
+
+    /// What the next launch runs.
+    pub fn next_template(&self) -> &Arc<Template> {
+        let version = self.version_to_restore();
+        let old = version.and_then(|version| self.restoration.templates.get(version));
+        old.unwrap_or(&self.template)
+    }
+
+    /// How many launches may use [`Scheduler::next_template`], if that is an old version.
+    pub(super) fn restorable(&self) -> Option<usize> {
+        let version = self.version_to_restore()?;
+        Some(
+            self.restoration
+                .lost
+                .values()
+                .filter(|lost| *lost == version)
+                .count(),
+        )
+    }
+
+    pub(super) fn note_restored(&mut self, launched: &Task) {
+        let version = version::of_task(&launched.id);
+        let mut lost = self.restoration.lost.iter();
+        if let Some((id, _)) = lost.find(|(_, lost)| Some(lost.as_str()) == version) {
+            self.restoration.lost.remove(&id.clone());
+            self.report(Report::Restored(launched.clone()));
+        }
+    }
+}

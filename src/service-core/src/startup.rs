@@ -1,0 +1,285 @@
+//! Decides as which framework a service subscribes, and what must hold before it launches.
+//!
+//! ```text
+//!            ┌─ Await ◄─┐
+//!  lists ─► decide ─────┴─► Subscribe ─► first offer ─► claim ─► the scheduler launches
+//!            └─► Leave, or a refusal     (a new framework only)  └─► Lost: tear down, and start again
+//! ```
+
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use outcomes::declared;
+use outcomes::version::{FAILED_VERSION_LABEL, GROUP_LABEL, IMPLICIT_VERSION_LABEL, PROCESS_LABEL};
+use proto::mesos::v1::Label;
+
+use crate::definition::version::{self, label};
+use crate::group::plan::Comparison;
+use crate::group::rules::{self, Hold, Record, Step};
+use crate::lists::{self, Agent, Framework, Lists};
+use crate::scheduler::{Start, Task, Update};
+use crate::takeover::{self, Permissions, Refusal};
+use crate::template::Template;
+use crate::{Definition, capacity, volume_claims};
+
+/// Where a service's definition comes from.
+#[derive(Clone)]
+pub enum Origin {
+    CommandLine(Permissions),
+    /// With the ID of the group that runs the files.
+    Group(String),
+}
+
+/// One attempt of one process to be a service's scheduler.
+pub struct Service {
+    pub template: Arc<Template>,
+    pub origin: Origin,
+    /// Empty without credentials.
+    pub principal: String,
+    /// A random ID of this attempt.
+    pub process: String,
+}
+
+pub enum Decision<'a> {
+    /// Replicas may run on these agents, which have not reregistered.
+    Await(Vec<&'a Agent>),
+    /// The framework now belongs to another process.
+    Leave(&'a Framework),
+    Subscribe(Subscription),
+}
+
+pub struct Subscription {
+    /// `None` for a new framework, which must pass [`Service::claim`].
+    pub framework_id: Option<String>,
+    /// That of the existing framework, which the master does not let a scheduler change.
+    pub user: Option<String>,
+    pub labels: Vec<Label>,
+    pub start: Start,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum Claim {
+    Granted,
+    /// Another framework has the name or a volume, or may have.
+    Lost,
+    /// ACLs hide the framework, so a second start could not find it.
+    Hidden,
+}
+
+enum Choice<'a> {
+    New,
+    Existing(&'a Framework),
+    /// The ID of the service's framework, which the master does not list.
+    Unlisted(String),
+    Leave(&'a Framework),
+}
+
+impl Service {
+    fn definition(&self) -> &Definition {
+        &self.template.definition
+    }
+
+    /// `record` is the service's record in its group.
+    pub fn decide<'a>(
+        &self,
+        lists: &'a Lists,
+        record: Option<&Record>,
+    ) -> Result<Decision<'a>, Refusal> {
+        let choice = match &self.origin {
+            Origin::CommandLine(permissions) => self.choose_alone(lists, *permissions)?,
+            Origin::Group(group) => self.choose_in_group(lists, group, record)?,
+        };
+
+        let mut subscription = Subscription {
+            framework_id: None,
+            user: None,
+            labels: self.labels(),
+            start: Start::default(),
+        };
+        match &choice {
+            Choice::New => {}
+            Choice::Existing(found) | Choice::Leave(found) => {
+                self.adopt(found, lists, &mut subscription);
+            }
+            Choice::Unlisted(id) => {
+                subscription.framework_id = Some(id.clone());
+                subscription.start.update = Update::Idle;
+            }
+        }
+
+        let awaited = self.awaited_agents(lists, &subscription);
+        Ok(match choice {
+            _ if !awaited.is_empty() => Decision::Await(awaited),
+            Choice::Leave(found) => Decision::Leave(found),
+            _ => Decision::Subscribe(subscription),
+        })
+    }
+
+    fn choose_alone<'a>(
+        &self,
+        lists: &'a Lists,
+        permissions: Permissions,
+    ) -> Result<Choice<'a>, Refusal> {
+        let definition = self.definition();
+        let namesakes = lists.namesakes(&definition.name);
+        let found = takeover::choose(namesakes, definition, &self.principal, permissions)?;
+        volume_claims::check_conflict(definition, found, lists.others(&definition.name))?;
+        if let Some(found) = found {
+            volume_claims::check_move(definition, found, lists)?;
+        }
+        Ok(found.map_or(Choice::New, Choice::Existing))
+    }
+
+    fn choose_in_group<'a>(
+        &self,
+        lists: &'a Lists,
+        group: &str,
+        record: Option<&Record>,
+    ) -> Result<Choice<'a>, Refusal> {
+        let definition = self.definition();
+        let comparison = Comparison::new(definition, lists, &self.principal, record)?;
+        let step = rules::next_step(record, &definition.hash(), comparison.found(group).as_ref());
+
+        match (step, comparison.framework) {
+            (Step::Create, _) => Ok(Choice::New),
+            // Whoever can write to ZooKeeper must not make this service replace another's tasks.
+            (Step::Resume(id), _) if lists.frameworks.iter().any(|other| other.id == id) => {
+                Err(Refusal::WrongRecord(id))
+            }
+            (Step::Resume(id), _) => Ok(Choice::Unlisted(id)),
+            (Step::TakeOver, Some(found)) => Ok(Choice::Existing(found)),
+            (Step::Release, Some(found)) => Ok(Choice::Leave(found)),
+            (Step::Yield, Some(found)) => Err(Refusal::Held(found.hostname.clone())),
+            (Step::Hold(hold), _) => Err(hold.into()),
+            (_, None) => Err(Hold::NotApplied.into()),
+        }
+    }
+
+    fn awaited_agents<'a>(&self, lists: &'a Lists, subscription: &Subscription) -> Vec<&'a Agent> {
+        let definition = self.definition();
+        if subscription.start.tasks.len() >= definition.replicas() {
+            return Vec::new();
+        }
+
+        // A service with volumes launches only on its own hosts. But a framework that looks new
+        // may exist on any agent, with other hosts in its definition and its data there.
+        let is_confined = definition.is_pinned() && subscription.framework_id.is_some();
+        let hosts = definition.hosts();
+        let absent = lists.recovering_agents();
+        let relevant = absent.filter(|agent| !is_confined || hosts.contains(&*agent.hostname));
+        relevant.collect()
+    }
+
+    fn labels(&self) -> Vec<Label> {
+        let definition = self.definition();
+        let count_key = declared::framework_key(&definition.name);
+        let mut labels = version::labels(definition);
+        labels.push(label(PROCESS_LABEL, &self.process));
+        labels.push(label(&count_key, definition.replicas()));
+        labels.extend(volume_claims::labels(definition));
+        if let Origin::Group(group) = &self.origin {
+            labels.push(label(GROUP_LABEL, group));
+        }
+        labels
+    }
+
+    /// Takes over the ID, the user, the replicas, and the labels that outlast a process.
+    fn adopt(&self, found: &Framework, lists: &Lists, subscription: &mut Subscription) {
+        let own = found
+            .active_tasks()
+            .filter(|task| !self.is_foreign(&task.id));
+        let tasks: Vec<_> = own.map(|task| inherit(task, lists)).collect();
+
+        let labels = &mut subscription.labels;
+        let versions = found.versions().unwrap_or_default();
+        labels.push(label(IMPLICIT_VERSION_LABEL, &versions.implicit));
+
+        let begins_update = versions.current != self.template.version;
+        let update = if versions.has_failed && !begins_update {
+            labels.push(label(FAILED_VERSION_LABEL, &self.template.version));
+            Update::Failed
+        } else if begins_update && tasks.is_empty() {
+            // No old replica will begin this update, but a failure must still be recorded.
+            Update::Rolling
+        } else if matches!(
+            self.origin,
+            Origin::CommandLine(Permissions { update: false, .. })
+        ) {
+            Update::Off
+        } else {
+            Update::Idle
+        };
+
+        // A rollback must not fail because a replica of the good version ends meanwhile.
+        let earlier = found.tasks.iter().filter(|_| begins_update);
+        let checked = found
+            .tasks
+            .iter()
+            .filter(|task| task.health_check.is_some());
+
+        subscription.framework_id = Some(found.id.clone());
+        subscription.user = Some(found.user.clone());
+        subscription.start = Start {
+            earlier: earlier.map(|task| task.id.clone()).collect(),
+            checked: checked.map(|task| task.id.clone()).collect(),
+            tasks,
+            implicit_version: Some(versions.implicit),
+            update,
+            ..Start::default()
+        };
+    }
+
+    /// A record in ZooKeeper can name another's framework while the master does not list it.
+    /// The scheduler must not see that framework's tasks, because it would replace them.
+    pub fn is_foreign(&self, task_id: &str) -> bool {
+        let name = task_id.rsplit_once('.').map(|(name, _)| name);
+        matches!(self.origin, Origin::Group(_)) && name != Some(&self.definition().name)
+    }
+
+    /// The master allows duplicate names, so a new framework looks again before its first launch.
+    pub fn claim(&self, lists: &Lists, own_id: &str) -> Claim {
+        // The leader may have changed since the decision to create the framework.
+        if lists.recovering_agents().next().is_some() {
+            return Claim::Lost;
+        }
+        let definition = self.definition();
+        let namesakes = lists.namesakes(&definition.name);
+        if !namesakes.iter().any(|framework| framework.id == own_id) {
+            return Claim::Hidden;
+        }
+
+        let has_rival = namesakes.iter().any(|other| precedes(other, own_id));
+        let others = lists.others(&definition.name);
+        let earlier = others.filter(|other| precedes(other, own_id));
+        match !has_rival && volume_claims::check_conflict(definition, None, earlier).is_ok() {
+            true => Claim::Granted,
+            false => Claim::Lost,
+        }
+    }
+
+    /// The framework, if another process is connected as its scheduler.
+    pub fn successor<'a>(&self, lists: &'a Lists, own_id: &str) -> Option<&'a Framework> {
+        let mut namesakes = lists.namesakes(&self.definition().name).into_iter();
+        let own = namesakes.find(|one| one.id == own_id)?;
+        let is_foreign = own.label_values(PROCESS_LABEL).any(|id| id != self.process);
+        (own.connected && is_foreign).then_some(own)
+    }
+}
+
+/// Whether a new framework must give way to `other`. Of two simultaneous starts, the later one
+/// always sees the earlier.
+fn precedes(other: &Framework, own_id: &str) -> bool {
+    let is_earlier = (other.id.len(), &*other.id) < (own_id.len(), own_id);
+    other.id != own_id && (!other.tasks.is_empty() || other.connected && is_earlier)
+}
+
+fn inherit(listed: &lists::Task, lists: &Lists) -> Task {
+    let mut task = Task::new(&listed.id, &listed.agent);
+    task.hostname = lists.hostname(&listed.agent).map(str::to_owned);
+    let ranges = listed.resources.port_ranges().into_iter();
+    task.ports = ranges.flat_map(|(first, last)| first..=last).collect();
+    task.size = Some(capacity::size_of(&listed.resources));
+    task
+}

@@ -1,0 +1,201 @@
+//! Decides from the master's list of frameworks whether a service is new, can be taken over, or is refused.
+
+use std::collections::BTreeSet;
+
+use outcomes::version::LABEL_PREFIX;
+
+use crate::definition::{Definition, version};
+use crate::group::rules::Hold;
+use crate::lists::Framework;
+use crate::volume_claims::{Conflict, Move};
+
+/// What a start may do to a service that exists.
+#[derive(Clone, Copy, Default)]
+pub struct Permissions {
+    /// Replace the replicas that have other options.
+    pub update: bool,
+    /// Take the framework from a scheduler that is still connected.
+    pub force: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Refusal {
+    #[error("framework {0} has that name, and 'mesos run' did not start it. Choose another --name")]
+    Foreign(String),
+    #[error("it exists with {0}. Use the same, or choose another --name")]
+    OtherOwner(String),
+    #[error(
+        "it is already running, and its 'mesos run' on {0} is still connected. \
+         Stop that process first; the replicas keep running. If its machine is down, add --force"
+    )]
+    Connected(String),
+    #[error(
+        "it exists with different task options: {0}. \
+         To replace its replicas one at a time, add --update"
+    )]
+    Changed(String),
+    #[error(
+        "several frameworks have that name: {0}. End all but one with 'mesos framework teardown ID'"
+    )]
+    Ambiguous(String),
+    #[error(transparent)]
+    Volume(#[from] Conflict),
+    #[error(transparent)]
+    Move(#[from] Move),
+    #[error(
+        "the master does not list its framework, so nothing shows whether this change keeps its \
+         data. Reload the applied definition first. If the service has ended, remove it from the \
+         files, reload, and add it again"
+    )]
+    UnknownVolumes,
+    #[error(
+        "another 'mesos run' on {0} is connected. Stop that process first; the replicas keep running"
+    )]
+    Held(String),
+    #[error(
+        "its record in ZooKeeper names framework {0}, which has another name. Reload to fix that"
+    )]
+    WrongRecord(String),
+    /// The group leaves the service alone.
+    #[error(transparent)]
+    NotPermitted(#[from] Hold),
+}
+
+impl Refusal {
+    /// Whether the cause may be a process that has just ended, which the master has yet to notice.
+    pub fn may_pass(&self) -> bool {
+        matches!(
+            self,
+            Self::Connected(_) | Self::Ambiguous(_) | Self::Volume(_)
+        )
+    }
+}
+
+/// The framework to take over among those with the service's name, if there is one.
+pub fn choose<'a>(
+    namesakes: Vec<&'a Framework>,
+    definition: &Definition,
+    principal: &str,
+    permissions: Permissions,
+) -> Result<Option<&'a Framework>, Refusal> {
+    let check_options = |framework: &Framework| match changed_options(framework, definition) {
+        changed if changed.is_empty() || permissions.update => Ok(()),
+        changed => Err(Refusal::Changed(changed.join(", "))),
+    };
+    let is_same_service = |framework: &Framework| {
+        check_owner(framework, definition, principal).is_ok() && check_options(framework).is_ok()
+    };
+    let Some(found) = only_one(namesakes, is_same_service)? else {
+        return Ok(None);
+    };
+
+    check_owner(found, definition, principal)?;
+    if definition
+        .user
+        .as_ref()
+        .is_some_and(|user| *user != found.user)
+    {
+        return Err(Refusal::OtherOwner(format!("--user '{}'", found.user)));
+    }
+    // The master needs many minutes to notice that a scheduler's machine has lost power.
+    if found.connected && !permissions.force {
+        return Err(Refusal::Connected(found.hostname.clone()));
+    }
+    check_options(found)?;
+    Ok(Some(found))
+}
+
+/// A first SUBSCRIBE whose response was lost leaves an empty framework behind, which does not count.
+fn only_one(
+    mut namesakes: Vec<&Framework>,
+    is_same_service: impl Fn(&Framework) -> bool,
+) -> Result<Option<&Framework>, Refusal> {
+    let is_in_use = |framework: &&Framework| {
+        framework.connected
+            || !framework.tasks.is_empty()
+            || !framework.unreachable_tasks.is_empty()
+    };
+    if namesakes.iter().any(is_in_use) {
+        namesakes.retain(is_in_use);
+    } else if namesakes.iter().all(|framework| is_same_service(framework)) {
+        namesakes.sort_by(|left, right| right.id.cmp(&left.id));
+        namesakes.truncate(1);
+    }
+
+    if namesakes.len() > 1 {
+        let ids: Vec<_> = namesakes.iter().map(|one| one.id.as_str()).collect();
+        return Err(Refusal::Ambiguous(ids.join(", ")));
+    }
+    Ok(namesakes.pop())
+}
+
+fn check_owner(found: &Framework, definition: &Definition, principal: &str) -> Result<(), Refusal> {
+    if found.versions().is_none() {
+        return Err(Refusal::Foreign(found.id.clone()));
+    }
+    if found.principal != principal {
+        return Err(Refusal::OtherOwner(match found.principal.as_str() {
+            "" => "no --principal".to_owned(),
+            principal => format!("--principal '{principal}'"),
+        }));
+    }
+    if found.roles != [definition.role.as_str()] {
+        let roles = found.roles.join(",");
+        return Err(Refusal::OtherOwner(format!("--role '{roles}'")));
+    }
+    Ok(())
+}
+
+fn changed_options(found: &Framework, definition: &Definition) -> Vec<String> {
+    let keys = changed_keys(found, definition).into_iter();
+    let options = keys.map(|key| match key.as_str() {
+        "command" => "the command".to_owned(),
+        option => format!("--{option}"),
+    });
+    options.collect()
+}
+
+/// The task options that differ, as a service file spells them.
+pub fn changed_keys(found: &Framework, definition: &Definition) -> Vec<String> {
+    let before = found.labels.iter();
+    let before: BTreeSet<_> = before.map(|one| (&one.key, one.value.as_str())).collect();
+    let labels = version::labels(definition);
+    let after: BTreeSet<_> = labels.iter().map(|one| (&one.key, one.value())).collect();
+
+    let options = before
+        .symmetric_difference(&after)
+        .filter_map(|(key, _)| key.strip_prefix(LABEL_PREFIX));
+    let mut changed: Vec<_> = options.map(str::to_owned).collect();
+    changed.dedup();
+    changed
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_empty_leftover_framework_does_not_prevent_a_start() {
+        let labels = json!([{"key": "mesos.run.command"}]);
+        let permissions = Permissions {
+            update: true,
+            force: false,
+        };
+        for (unreachable, expected) in [(json!([]), "2"), (json!([{}]), "1")] {
+            let listed = json!([
+                {"id": "1", "roles": ["*"], "labels": labels, "unreachable_tasks": unreachable},
+                {"id": "2", "roles": ["*"], "labels": labels},
+            ]);
+            let listed: Vec<Framework> = serde_json::from_value(listed).unwrap();
+            let found = choose(
+                listed.iter().collect(),
+                &Definition::of("-- serve"),
+                "",
+                permissions,
+            );
+            assert_eq!(found.unwrap().unwrap().id, expected);
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! A task's `ContainerInfo`: its image, network, published ports and volumes.
+
+use proto::mesos::v1::container_info::docker_info::{self, Network};
+use proto::mesos::v1::container_info::{DockerInfo, MesosInfo, Type};
+use proto::mesos::v1::volume::source::{self, HostPath, SandboxPath, sandbox_path};
+use proto::mesos::v1::{
+    ContainerInfo, Image, NetworkInfo, Parameter, Volume, image, network_info, volume,
+};
+
+use super::allocation::{Mapping, sandbox_name};
+use crate::definition::{Containerizer, Definition, Mount, Source};
+use crate::pulls::ImageSource;
+
+/// `None` if the task needs nothing of its container.
+pub fn info(
+    definition: &Definition,
+    ports: &[Mapping],
+    source: &ImageSource,
+) -> Option<ContainerInfo> {
+    let asks_registry = *source == ImageSource::Registry;
+    let mut info = match definition.containerizer {
+        Containerizer::Docker => for_docker(definition, ports, asks_registry),
+        Containerizer::Mesos => for_mesos(definition, ports, asks_registry),
+    };
+
+    // Agents mount in this order, and a later directory would hide a volume below it.
+    let mut mounts: Vec<_> = definition.volume.iter().collect();
+    mounts.sort();
+    info.volumes = mounts
+        .into_iter()
+        .filter_map(|mount| volume_of(mount, definition.containerizer))
+        .collect();
+
+    let is_needed =
+        definition.image.is_some() || definition.network().is_some() || !info.volumes.is_empty();
+    is_needed.then_some(info)
+}
+
+fn for_mesos(definition: &Definition, ports: &[Mapping], asks_registry: bool) -> ContainerInfo {
+    let image = definition.image.clone().map(|name| Image {
+        r#type: image::Type::Docker.into(),
+        docker: Some(image::Docker {
+            name,
+            ..Default::default()
+        }),
+        cached: asks_registry.then_some(false),
+        ..Image::default()
+    });
+
+    let port_mappings = ports.iter().map(|mapping| network_info::PortMapping {
+        host_port: mapping.host,
+        container_port: mapping.container,
+        protocol: Some(mapping.protocol.name().to_owned()),
+    });
+    let network = definition.network().map(|name| NetworkInfo {
+        port_mappings: port_mappings.collect(),
+        ..named_network(name)
+    });
+
+    ContainerInfo {
+        r#type: Type::Mesos.into(),
+        mesos: image.map(|image| MesosInfo { image: Some(image) }),
+        network_infos: Vec::from_iter(network),
+        ..ContainerInfo::default()
+    }
+}
+
+fn for_docker(definition: &Definition, ports: &[Mapping], asks_registry: bool) -> ContainerInfo {
+    let (network, network_info) = match definition.network() {
+        None => (Network::Host, None),
+        Some("bridge") => (Network::Bridge, None),
+        Some("none") => (Network::None, None),
+        Some(name) => (Network::User, Some(named_network(name))),
+    };
+
+    let published = ports.iter().filter(|_| network != Network::Host);
+    let port_mappings = published.map(|mapping| docker_info::PortMapping {
+        host_port: mapping.host,
+        container_port: mapping.container,
+        protocol: Some(mapping.protocol.name().to_owned()),
+    });
+
+    // Docker ignores the framework's user, and would pass the program to the image's entrypoint.
+    let parameters = [
+        ("user", definition.user.as_deref()),
+        ("entrypoint", definition.program()),
+    ];
+    let parameters = parameters.into_iter().filter_map(|(key, value)| {
+        Some(Parameter {
+            key: key.to_owned(),
+            value: value?.to_owned(),
+        })
+    });
+
+    ContainerInfo {
+        r#type: Type::Docker.into(),
+        docker: Some(DockerInfo {
+            image: definition.image.clone().unwrap_or_default(),
+            network: Some(network.into()),
+            port_mappings: port_mappings.collect(),
+            parameters: parameters.collect(),
+            force_pull_image: asks_registry.then_some(true),
+            ..DockerInfo::default()
+        }),
+        network_infos: Vec::from_iter(network_info),
+        ..ContainerInfo::default()
+    }
+}
+
+fn named_network(name: &str) -> NetworkInfo {
+    NetworkInfo {
+        name: Some(name.to_owned()),
+        ..NetworkInfo::default()
+    }
+}
+
+/// `None` for a persistent volume that the task uses in its sandbox.
+///
+/// Each containerizer gets the form that it cannot skip. Docker ignores a `source` of these types.
+/// The isolator `filesystem/shared` refuses one, but would turn a `host_path` into a new directory.
+fn volume_of(mount: &Mount, containerizer: Containerizer) -> Option<Volume> {
+    let (path, source) = match &mount.source {
+        Source::Persistent(_) if mount.is_in_sandbox() => return None,
+        Source::Persistent(id) => {
+            let name = sandbox_name(mount, id);
+            (name.clone(), in_sandbox(name))
+        }
+        Source::Host(path) => (path.clone(), on_host(path.clone())),
+    };
+
+    let mut volume = Volume {
+        container_path: mount.path.clone(),
+        ..Volume::default()
+    };
+    volume.set_mode(if mount.is_read_only {
+        volume::Mode::Ro
+    } else {
+        volume::Mode::Rw
+    });
+    match containerizer {
+        Containerizer::Docker => volume.host_path = Some(path),
+        Containerizer::Mesos => volume.source = Some(source),
+    }
+    Some(volume)
+}
+
+fn in_sandbox(path: String) -> volume::Source {
+    volume::Source {
+        r#type: Some(source::Type::SandboxPath.into()),
+        sandbox_path: Some(SandboxPath {
+            r#type: Some(sandbox_path::Type::Self_.into()),
+            path,
+        }),
+        ..volume::Source::default()
+    }
+}
+
+fn on_host(path: String) -> volume::Source {
+    volume::Source {
+        r#type: Some(source::Type::HostPath.into()),
+        host_path: Some(HostPath {
+            path,
+            mount_propagation: None,
+        }),
+        ..volume::Source::default()
+    }
+}
