@@ -36,7 +36,7 @@ impl Master {
 
     /// Asks the agent about one task. It answers only if it does not have the task.
     pub(super) fn ask_about_task(&mut self, (framework, task): &(FrameworkId, TaskId)) {
-        let Some(framework) = self.framework(framework) else { return };
+        let Some(framework) = self.framework(framework).cloned() else { return };
         let Some(task) = framework.tasks.get(task) else { return };
         let Some(agent) = self.agent(&task.agent_id).filter(|agent| agent.connected).cloned() else { return };
         let reconciliation = m::ReconcileTasksMessage {
@@ -71,7 +71,8 @@ impl Master {
         reconciliations
     }
 
-    fn request(&self, task: &Task) -> TaskStatus {
+    fn request(&mut self, task: &Task) -> TaskStatus {
+        self.launches.note_question(task);
         TaskStatus {
             task_id: task.id.to_proto(),
             slave_id: Some(task.agent_id.to_proto()),

@@ -16,7 +16,7 @@ use crate::Resources;
 use crate::effect::Effect;
 use crate::frameworks::update_message;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid};
-use crate::launches::{Report, is_completed, share_status};
+use crate::launches::{Report, share_status};
 use crate::master::Master;
 use crate::records::ALLOCATOR;
 use crate::state::{Agent, AgentCapability, Framework, Origin, Task, add_to, is_terminal};
@@ -105,14 +105,11 @@ impl Master {
     /// If a task on another agent has its ID, it is also added to one of the two lists. A task
     /// whose end the framework has acknowledged is refused.
     fn adopt_task(&mut self, task: &Arc<Task>, superseding: &mut Vec<Arc<Task>>, refused: &mut Vec<Arc<Task>>) -> bool {
-        let Some(framework) = self.framework_mut(&task.framework_id) else { return false };
-        // `is_completed` searches all completed tasks. It is skipped for the live tasks that are
-        // expected, because many agents return with those after a failover or a partition.
-        let is_expected = task.origin == Origin::Recovered || framework.unreachable_tasks.contains(&task.id);
-        if (is_terminal(task.state) || !is_expected) && is_completed(framework, task) {
+        if self.launches.returns_after_end(&self.state, task) {
             refused.push(task.clone());
             return false;
         }
+        let Some(framework) = self.framework_mut(&task.framework_id) else { return false };
         if task.state != TaskState::TaskUnreachable {
             let Some(present) = framework.tasks.insert(task.id.clone(), task.clone()) else { return true };
             framework.tasks.insert(present.id.clone(), present.clone());

@@ -2,7 +2,7 @@
 //! belong to new launches. If it could not write an end, it reports a second one after its restart.
 
 use proto::mesos::internal::StatusUpdate;
-use proto::mesos::task_status::Source;
+use proto::mesos::task_status::{Reason, Source};
 use proto::mesos::{TaskState, TaskStatus};
 use proto::numbers::mesos::task_status;
 
@@ -12,6 +12,9 @@ use crate::state::{Framework, Origin, State, Task, is_terminal};
 
 /// How many ends of unlisted tasks are remembered.
 const CAPACITY: usize = 1024;
+
+/// Every agent's answer to the kill of a task that it lacks. Refused launches have the same reason.
+const NO_TASK_TO_KILL: &str = "Cannot find executor";
 
 /// A task's terminal update.
 #[derive(Debug, PartialEq)]
@@ -86,10 +89,19 @@ pub(crate) fn share_status(one: &Task, other: &Task) -> bool {
 }
 
 /// Whether a report lists a task whose end was acknowledged, in whatever state.
-pub(crate) fn is_completed(framework: &Framework, task: &Task) -> bool {
+pub(super) fn is_completed(framework: &Framework, task: &Task) -> bool {
     let mut completed = framework.completed_tasks.iter();
     completed
         .any(|known| known.id == task.id && was_ended_by_agent(known) && share_status(known, task))
+}
+
+/// The task with this ID that this leader has completed last on this agent, if the framework has
+/// acknowledged its end.
+fn last_acknowledged<'a>(framework: &'a Framework, agent: &AgentId, id: &str) -> Option<&'a Task> {
+    let completed = framework.completed_tasks.iter();
+    let namesakes = completed.filter(|task| task.id.as_str() == id && task.agent_id == *agent);
+    let last = namesakes.last()?;
+    (last.origin != Origin::Archived && was_ended_by_agent(last)).then_some(last)
 }
 
 /// Whether an update without a listed task adds to one whose end was acknowledged. A later launch
@@ -99,14 +111,8 @@ pub(super) fn follows_end(framework: &Framework, agent: &AgentId, update: &Statu
     if update.latest_state.is_none() {
         return false;
     }
-    let id = update.status.task_id.value.as_str();
-    let completed = framework.completed_tasks.iter();
-    let namesakes = completed.filter(|task| task.id.as_str() == id && task.agent_id == *agent);
-    namesakes.last().is_some_and(|last| {
-        last.origin != Origin::Archived
-            && was_ended_by_agent(last)
-            && last_uuid(last) != Some(update.uuid())
-    })
+    last_acknowledged(framework, agent, &update.status.task_id.value)
+        .is_some_and(|last| last_uuid(last) != Some(update.uuid()))
 }
 
 /// The retry of a second end has the forwarded UUID too, but not the forwarded state.
@@ -153,6 +159,30 @@ impl Launches {
         self.unlisted_ends.push_back(end);
     }
 
+    /// Whether an agent that is being readmitted brings a task back whose ID is finished there.
+    ///
+    /// A reboot can lose every status that the master knows. But this leader has seen all launches
+    /// since the one that it completed, and keeps a record of each that it gave up with the agent.
+    pub(crate) fn returns_after_end(&self, state: &State, task: &Task) -> bool {
+        let Some(framework) = state.frameworks.get(&task.framework_id) else {
+            return false;
+        };
+
+        // The completed tasks are not searched for the live tasks that are expected, because many
+        // agents return with those after a failover or a partition.
+        let is_expected =
+            task.origin == Origin::Recovered || framework.unreachable_tasks.contains(&task.id);
+        if is_expected && !is_terminal(task.state) {
+            return false;
+        }
+
+        let agent = &task.agent_id;
+        is_completed(framework, task)
+            || (state.unreachable_agents.contains_key(agent)
+                && !self.may_hold_id(agent, key_of(task))
+                && last_acknowledged(framework, agent, task.id.as_str()).is_some())
+    }
+
     /// Whether an update from the task's agent would end it, although it belongs to an earlier task.
     pub(super) fn is_of_earlier_task(
         &self,
@@ -171,10 +201,32 @@ impl Launches {
             .iter()
             .filter(|earlier| earlier.id == task.id);
         self.is_earlier_refusal(task, update)
+            || self.answers_earlier_message(task, update)
             || unlisted.any(|end| end.covers(&task.agent_id, update))
             || completed
                 .filter_map(|earlier| End::of_task(earlier))
                 .any(|end| end.covers(&task.agent_id, update))
+    }
+
+    /// An agent says that it lacks a task only in answer to a question or a kill. If the master has
+    /// sent no such message about this launch, it has sent it about an earlier one.
+    fn answers_earlier_message(&self, task: &Task, update: &StatusUpdate) -> bool {
+        let status = &update.status;
+        let was_sent = match status.reason() {
+            Reason::Reconciliation => self.asked.contains(&task.generation),
+            Reason::ExecutorTerminated if status.message() == NO_TASK_TO_KILL => {
+                task.kill.is_some()
+            }
+            _ => return false,
+        };
+        status.source() == Source::Slave && task.origin == Origin::Launched && !was_sent
+    }
+
+    /// The master asks the task's agent whether it has the task.
+    pub(crate) fn note_question(&mut self, task: &Task) {
+        if task.origin == Origin::Launched {
+            self.asked.insert(task.generation);
+        }
     }
 
     /// An agent does not report a task that it refused, but resends that update before its confirmation. If only the

@@ -37,7 +37,7 @@ use crate::agent_index::AgentIndex;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use crate::state::{BoundedMap, State, Task};
 
-pub(crate) use ends::{is_completed, keep_first_end, share_status};
+pub(crate) use ends::{keep_first_end, share_status};
 pub(crate) use reports::Report;
 pub(crate) use updates::Subject;
 
@@ -155,6 +155,8 @@ pub(crate) struct Launches {
     /// The agents that have returned after a failover, but have confirmed no answer yet. Their
     /// reports may lack the tasks of earlier leaders.
     recovering: BTreeSet<AgentId>,
+    /// The listed launches of this leader that it has asked their agents about.
+    asked: BTreeSet<Generation>,
     /// The latest ends of tasks that were not listed. The others are in their framework's completed tasks.
     unlisted_ends: VecDeque<ends::End>,
     removed_frameworks: BoundedMap<FrameworkId, ()>,
@@ -167,6 +169,7 @@ impl Default for Launches {
             agents: BTreeMap::new(),
             absent: AgentIndex::default(),
             recovering: BTreeSet::new(),
+            asked: BTreeSet::new(),
             unlisted_ends: VecDeque::new(),
             removed_frameworks: BoundedMap::new(MAX_REMOVED_FRAMEWORKS),
         }
@@ -327,7 +330,19 @@ impl Launches {
                 }
             }
         }
+        self.check_asked(state)?;
         self.check_absent(state)
+    }
+
+    fn check_asked(&self, state: &State) -> Result<(), String> {
+        let is_listed = |generation: &Generation| {
+            let mut tasks = state.frameworks.values().flat_map(|one| one.tasks.values());
+            tasks.any(|task| task.generation == *generation)
+        };
+        match self.asked.iter().find(|generation| !is_listed(generation)) {
+            Some(generation) => Err(format!("{generation:?} was asked about, but is not listed")),
+            None => Ok(()),
+        }
     }
 
     fn check_absent(&self, state: &State) -> Result<(), String> {

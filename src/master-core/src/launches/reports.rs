@@ -253,6 +253,10 @@ impl Launches {
         for task in refused {
             if !is_over(task.state) && !agent.has_task(&task.framework_id, &task.id) {
                 self.add_stray(task, &mut decisions);
+            } else if is_terminal(task.state)
+                && let Some(end) = End::of_task(task)
+            {
+                self.remember_end(end);
             }
         }
         decisions

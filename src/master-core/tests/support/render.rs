@@ -385,11 +385,17 @@ pub fn operation_status(words: &Words) -> m::UpdateOperationStatusMessage {
 /// The master `M` has no digits in its id.
 const MASTER_HALF: [u8; 8] = [0; 8];
 
-/// `update <pid> <agent> <framework> <task> <STATE> uuid=N [latest=STATE] [nopid] [nouuid] [nostatusuuid]`
+/// `update <pid> <agent> <framework> <task> <STATE> uuid=N [latest=STATE] [nopid] [nouuid] [nostatusuuid] [answers=question|kill]`
 pub fn status_update(words: &Words) -> m::StatusUpdateMessage {
     let agent = SlaveId { value: words.at(2).into() };
     let uuid = words.key("uuid").map(build::uuid);
+    let answer = words.key("answers").map(|what| match what {
+        "kill" => (task_status::Reason::ExecutorTerminated, "Cannot find executor"),
+        _ => (task_status::Reason::Reconciliation, "Reconciliation: task unknown to the agent"),
+    });
     let status = TaskStatus {
+        reason: answer.map(|(reason, _)| reason as i32),
+        message: answer.map(|(_, message)| message.into()),
         task_id: TaskId { value: words.at(4).into() },
         state: build::task_state(words.at(5)),
         slave_id: Some(agent.clone()),
