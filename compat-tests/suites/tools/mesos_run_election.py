@@ -7,9 +7,10 @@ import time
 
 import pytest
 
-from harness import zookeeper
-from harness.cluster import REPOSITORY, Cluster
+from harness import http, zookeeper
+from harness.cluster import REPOSITORY, Cluster, OurMaster, plain_environment
 from harness.long import long
+from harness.takeover import RELEASED
 from harness.waiting import eventually, never
 from suites.tools.support.service_files import SECONDS, Team, toml_of
 
@@ -48,6 +49,10 @@ class Group(Team):
 
     def record(self, name):
         return json.loads(self.client.get(f"{PATH}/services/{name}")[0])
+
+
+def is_elected(master):
+    return http.get_json(master.address, "/metrics/snapshot")["master/elected"]
 
 
 @pytest.fixture
@@ -256,6 +261,101 @@ def test_a_failover_of_the_master_and_the_leader_duplicates_no_framework(group):
 
     never(lambda: len(group.launches()) > 50, 5)
     assert "Starting service" not in standby.sees("Elected")
+
+
+def test_a_login_that_is_added_later_closes_the_nodes(site):
+    before = site.join("a", {"web": {}}, "Elected", site.zookeeper.url(PATH))
+    before.reload()
+    replicas = site.settle(1)
+    before.stop()
+
+    site.join("b", {"web": {}}, "Closed the group's nodes").sees("Taking over")
+    for node in "", "/members", "/services", "/services/web":
+        acls, _ = site.client.get_acls(PATH + node)
+        assert [acl.acl_list for acl in acls if acl.id.scheme == "world"] == [["READ"]]
+    assert site.processes() == replicas
+
+
+def test_a_new_password_at_a_new_path_restarts_no_replica(site):
+    first = site.join("a", {"web": {}}, "Elected", site.zookeeper.url("/shop", "shop:old"))
+    first.reload()
+    replicas = site.settle(1)
+    first.stop()
+
+    site.join("b", {"web": {}}, "Taking over", site.zookeeper.url("/shop-2", "shop:new"))
+    assert site.processes() == replicas
+    site.await_replacement(site.kill_replica("web"))
+
+
+@long
+def test_a_leader_without_a_master_makes_way_only_for_a_standby_that_has_one(site):
+    port = int(site.master.address.rpartition(":")[2])
+    proxies = [site.stack.enter_context(contextlib.closing(zookeeper.Proxy(port))) for _ in "ab"]
+    site.options = f"--master 127.0.0.1:{proxies[0].port}"
+    leader = site.join("a", {"web": {}}, "Elected")
+    leader.reload()
+    site.settle(1)
+    site.options = f"--master 127.0.0.1:{proxies[1].port}"
+    standby = site.join("b", {"web": {}}, "Standing by")
+
+    for proxy in proxies:
+        proxy.cut()
+    killed = site.kill_replica("web")
+    never(lambda: "Elected" in standby.sees(""), 45)
+
+    proxies[1].heal()
+    site.await_replacement(killed)
+    leader.sees("No longer the leader: it reaches no master")
+
+
+@long
+@pytest.mark.ours_only("only our master is started with ZooKeeper here")
+def test_a_start_during_the_masters_recovery_duplicates_nothing(group):
+    group.start(registry="replicated_log", quorum=1, agent_ping_timeout="5secs")
+    runner = group.runner("a", {"web": {}}, group.options).start()
+    before, ids = group.settle(1), group.framework_ids()
+    runner.stop()
+
+    # With a quorum that it cannot reach, the master is elected but cannot read its registry.
+    group.master.kill()
+    stuck = group.daemons(OurMaster())
+    flags = [f"--zk={group.zookeeper.url()}", "--quorum=2", f"--work_dir={stuck.work_dir}"]
+    place = ["--ip=127.0.0.1", "--hostname=localhost", f"--port={stuck.port}"]
+    stuck.spawn([stuck.program, *flags, *place], plain_environment())
+    stuck.until_up(lambda: is_elected(stuck), 60, "is elected")
+
+    assert "has not finished its recovery" in runner.diff(status=3)
+    runner.start().sees("has not finished its recovery")
+    stuck.kill()
+
+    group.master.start()
+    runner.sees("Taking over service web")
+    assert group.settle(1) == before and group.framework_ids() == ids
+
+
+@long
+@pytest.mark.skipif(
+    not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/test --release sets it"
+)
+def test_an_upgrade_of_one_process_at_a_time_and_its_rollback_restart_no_replica(site):
+    services = {"web": {"replicas": 2, "port": True, "env.A": "1"}, "api": {"health-cmd": "true"}}
+    new = site.mesos.environment
+    old = new | {"PATH": f"{RELEASED}:{new['PATH']}"}
+    site.mesos.environment = old
+    leader, standby = site.pair(services)
+    ids, records = site.framework_ids(), [site.record(name) for name in services]
+
+    for site.mesos.environment in new, old:
+        for _ in range(2):
+            standby.stop()
+            standby.start().sees("Standing by")
+            leader.stop()
+            leader, standby = standby, leader.start()
+            eventually(lambda one=leader: one.sees("").count("Taking over") == 2, SECONDS)
+        assert "Applied 2" in leader.reload()
+        leader.diff("--wait")
+        assert site.processes() == site.before and site.launches() == site.before.keys()
+        assert (site.framework_ids(), [site.record(name) for name in services]) == (ids, records)
 
 
 @pytest.mark.parametrize(

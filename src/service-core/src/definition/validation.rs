@@ -41,7 +41,7 @@ fn missing(definition: &Definition, spelling: Spelling) -> Option<&'static str> 
         // Otherwise the user would depend on the account of whichever process leads.
         Spelling::File if definition.user.is_none() => Some("a 'user', such as user = \"nobody\""),
         Spelling::File if !has_program => Some("a 'command' or an 'image'"),
-        Spelling::CommandLine if !has_program => Some("a command after --, or --image"),
+        Spelling::CommandLine if !has_program => Some("a COMMAND after --, or --image"),
         _ if definition.replicas.is_some() && definition.name.is_empty() => {
             Some("--name with --replicas")
         }
