@@ -41,6 +41,7 @@ impl Master {
             if self.state.unreachable_agents.remove(id).is_some() {
                 self.forget_unreachable_tasks(id);
                 self.launches.forget_agent(id);
+                self.state.removed_agents.remove(id);
                 self.decisions.remove(id);
             }
         }

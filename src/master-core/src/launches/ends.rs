@@ -6,7 +6,7 @@ use proto::mesos::task_status::{Reason, Source};
 use proto::mesos::{TaskState, TaskStatus};
 use proto::numbers::mesos::task_status;
 
-use super::{Launches, TaskKey, is_launching, key_of, listed};
+use super::{Launches, TaskKey, is_launching, is_remembered, key_of, listed};
 use crate::ids::AgentId;
 use crate::state::{Framework, Origin, State, Task, is_terminal};
 
@@ -178,7 +178,7 @@ impl Launches {
 
         let agent = &task.agent_id;
         is_completed(framework, task)
-            || (state.unreachable_agents.contains_key(agent)
+            || (is_remembered(state, agent)
                 && !self.may_hold_id(agent, key_of(task))
                 && last_acknowledged(framework, agent, task.id.as_str()).is_some())
     }

@@ -186,6 +186,11 @@ fn listed<'a>(state: &'a State, agent: &AgentId, (framework, task): &TaskKey) ->
     (task.agent_id == *agent).then_some(task)
 }
 
+/// Whether this leader still knows what it gave up with an agent that is not registered.
+fn is_remembered(state: &State, agent: &AgentId) -> bool {
+    state.unreachable_agents.contains_key(agent) || state.removed_agents.contains(agent)
+}
+
 /// Whether the task has no status yet.
 pub(crate) fn is_launching(task: &Task) -> bool {
     task.state == TaskState::TaskStaging && task.statuses().next().is_none()
@@ -302,9 +307,7 @@ impl Launches {
     pub(crate) fn check(&self, state: &State) -> Result<(), String> {
         for (id, record) in &self.agents {
             let agent = state.agents.get(id);
-            let may_return =
-                state.unreachable_agents.contains_key(id) || state.removed_agents.contains(id);
-            if agent.is_none() && !may_return {
+            if agent.is_none() && !is_remembered(state, id) {
                 return Err(format!("launches of unknown agent {id}"));
             }
             for (launch, launch_state) in &record.tasks {
