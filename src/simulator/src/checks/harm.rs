@@ -15,7 +15,7 @@ use proto::mesos::task_status::{Reason, Source};
 use proto::mesos::{Offer, SlaveId, TaskInfo, TaskState, TaskStatus};
 
 pub use self::reused_ids::note_listed_ids;
-use crate::checks::causes::{Cause, ExecutorKey, Subject};
+use crate::checks::causes::{Cause, ExecutorKey, NEWS, Subject};
 use crate::test_worlds::Words;
 use crate::world::{EPOCH, MILLISECOND, Node, SECOND, World};
 
@@ -505,7 +505,10 @@ impl World {
         // An offer can time out while a fault delays it, or the launch.
         let delays = [Subject::Masters, Subject::Scheduler(launch.scheduler)];
         let invalidates = |cause: &Cause| rescinds(cause) || delays.contains(&cause.subject);
+        let unread = launch.accepted_at.saturating_sub(NEWS)..=at;
         status.reason() == Reason::InvalidOffers
-            && (self.has_cause(launch.accepted_at, at, invalidates) || self.read_late(launch))
+            && (self.has_cause(launch.accepted_at, at, invalidates)
+                || self.read_late(launch)
+                || self.was_listed_again(launch.executor.agent, unread))
     }
 }

@@ -1,5 +1,7 @@
 //! Makes the master guess wrongly about an executor. [`crate::checks::harm`] requires that this ends no task.
 
+use std::ops::RangeInclusive;
+
 use agent_core::ids::Pid;
 use agent_core::message::IncomingMessage;
 use container_core::Runtime;
@@ -92,6 +94,15 @@ impl World {
     pub fn was_forgotten(&self, executor: &ExecutorKey, since: u64) -> bool {
         self.forgotten_executors.iter().any(|forgotten| {
             forgotten.key == *executor && forgotten.listed_again_at.is_none_or(|at| at >= since)
+        })
+    }
+
+    /// Whether the leader listed a forgotten executor of this agent again in that time. It then
+    /// rescinds the agent's offers, which may contain that executor's resources.
+    pub fn was_listed_again(&self, agent: usize, time: RangeInclusive<u64>) -> bool {
+        self.forgotten_executors.iter().any(|forgotten| {
+            let listed_at = forgotten.listed_again_at;
+            forgotten.key.agent == agent && listed_at.is_some_and(|at| time.contains(&at))
         })
     }
 
