@@ -324,7 +324,7 @@ def test_a_start_during_the_masters_recovery_duplicates_nothing(group):
     stuck.spawn([stuck.program, *flags, *place], plain_environment())
     stuck.until_up(lambda: is_elected(stuck), 60, "is elected")
 
-    assert "has not finished its recovery" in runner.diff(status=3)
+    assert "has not finished its recovery" in runner.diff(group.options, status=3)
     runner.start().sees("has not finished its recovery")
     stuck.kill()
 
