@@ -312,6 +312,8 @@ impl Scheduler {
             Self::kill_old_replica
         } else if !self.has_replicas_to_replace() && self.has_surplus(wanted) {
             Self::remove_surplus
+        } else if self.has_sick_surplus_in_update(wanted) {
+            Self::remove_surplus_in_update
         } else {
             self.confirmation = Confirmation::default();
             return;

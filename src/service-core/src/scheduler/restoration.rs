@@ -28,15 +28,15 @@ impl Restoration {
             // Without `gpus`, the framework lacks the capability to be offered any.
             let can_be_offered = old.definition.gpus.is_none() || wanted.gpus.is_some();
             old.version != current.version
-                && old.definition.role == wanted.role
                 && !old.definition.is_pinned()
                 && !wanted.is_pinned()
                 && can_be_offered
         });
         let templates = usable.map(|old| {
-            // Drains read the wanted number from the tasks' labels.
+            // Neither is part of the version. Drains read the number from the tasks' labels.
             let mut template = Arc::unwrap_or_clone(old);
             template.definition.replicas = wanted.replicas;
+            template.definition.role.clone_from(&wanted.role);
             (template.version.clone(), Arc::new(template))
         });
         Self {

@@ -30,6 +30,18 @@ impl Scheduler {
         }
     }
 
+    /// An unhealthy new replica stalls an update, which must not hold up a scale-down.
+    pub(super) fn has_sick_surplus_in_update(&self, wanted: usize) -> bool {
+        self.update == Update::Rolling
+            && self.live().count() > wanted + 1
+            && self.useless().any(|task| task.healthy == Some(false))
+    }
+
+    /// One extra replica belongs to the update.
+    pub(super) fn remove_surplus_in_update(&mut self, wanted: usize, agents: &Agents) {
+        self.remove_useless_surplus(wanted + 1, agents);
+    }
+
     /// The replicas that can go without taking anything from the service's users.
     fn useless(&self) -> impl Iterator<Item = &Task> {
         self.tasks.values().filter(|task| match task.phase {

@@ -52,7 +52,8 @@ async fn has_registry(master: &Server) -> Result<bool, Failure> {
     for path in APIS {
         match master.probe(path, master.headers()?).await?.status {
             StatusCode::METHOD_NOT_ALLOWED => break,
-            status if status.is_server_error() => return Ok(false),
+            // A proxy in front of a master that is down has the other two.
+            status if matches!(status.as_u16(), 502..=504) => return Ok(false),
             // Somebody whom both APIs refuse can only look, and starts no service.
             _ => {}
         }

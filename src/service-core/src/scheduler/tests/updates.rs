@@ -313,3 +313,14 @@ fn a_scale_down_kills_the_unhealthy_extra_replicas_unless_an_agent_is_inactive()
     world.run(30);
     assert_eq!((world.count("v1"), world.scheduler.healthy_count()), (2, 1));
 }
+
+#[test]
+fn a_stalled_update_does_not_hold_up_a_scale_down() {
+    let mut world = started(Goal::Replicas(6), 2);
+    world.update_to("-- v2");
+    world.run(5);
+    world.fail_checks(7);
+    world.scale_to(2, "-- v2");
+    world.run(30);
+    assert_eq!((world.count("v1"), world.count("v2")), (2, 1));
+}
