@@ -10,6 +10,7 @@ import pytest
 from harness import http, zookeeper
 from harness.cluster import REPOSITORY, Cluster, OurMaster, plain_environment
 from harness.long import long
+from harness.own_cluster import OwnCluster
 from harness.takeover import RELEASED
 from harness.waiting import eventually, never
 from suites.tools.support.service_files import SECONDS, Team, toml_of
@@ -267,9 +268,13 @@ def test_a_login_that_is_added_later_closes_the_nodes(site):
     before = site.join("a", {"web": {}}, "Elected", site.zookeeper.url(PATH))
     before.reload()
     replicas = site.settle(1)
+    after = site.join("b", {"web": {}}, "Standing by")
+    mistyped = site.join("c", {"web": {}}, "Standing by", site.zookeeper.url(PATH, "shop:typo"))
     before.stop()
 
-    site.join("b", {"web": {}}, "Closed the group's nodes").sees("Taking over")
+    assert "Closed" not in after.sees("another process has another login")
+    mistyped.stop()
+    after.sees("Closed the group's nodes")
     for node in "", "/members", "/services", "/services/web":
         acls, _ = site.client.get_acls(PATH + node)
         assert [acl.acl_list for acl in acls if acl.id.scheme == "world"] == [["READ"]]
@@ -288,7 +293,7 @@ def test_a_new_password_at_a_new_path_restarts_no_replica(site):
 
 
 @long
-def test_a_leader_without_a_master_makes_way_only_for_a_standby_that_has_one(site):
+def test_a_leader_without_a_master_makes_way_only_for_a_standby_that_can_work(site):
     port = int(site.master.address.rpartition(":")[2])
     proxies = [site.stack.enter_context(contextlib.closing(zookeeper.Proxy(port))) for _ in "ab"]
     site.options = f"--master 127.0.0.1:{proxies[0].port}"
@@ -296,14 +301,13 @@ def test_a_leader_without_a_master_makes_way_only_for_a_standby_that_has_one(sit
     leader.reload()
     site.settle(1)
     site.options = f"--master 127.0.0.1:{proxies[1].port}"
-    standby = site.join("b", {"web": {}}, "Standing by")
+    standby = site.join("b", {"web": V2}, "Standing by")
 
-    for proxy in proxies:
-        proxy.cut()
+    proxies[0].cut()
     killed = site.kill_replica("web")
-    never(lambda: "Elected" in standby.sees(""), 45)
+    never(lambda: "Elected" in standby.sees(""), 50)
 
-    proxies[1].heal()
+    standby.write({"web": {}}).reload()
     site.await_replacement(killed)
     leader.sees("No longer the leader: it reaches no master")
 
@@ -331,6 +335,38 @@ def test_a_start_during_the_masters_recovery_duplicates_nothing(group):
     group.master.start()
     runner.sees("Taking over service web")
     assert group.settle(1) == before and group.framework_ids() == ids
+
+
+@long
+@pytest.mark.ours_only("only our master is started with ZooKeeper here")
+def test_a_database_leaves_a_lost_host_that_a_new_master_never_saw(group):
+    group.start(registry="replicated_log", quorum=1, agent_ping_timeout="5secs")
+    hosts = {}
+    for host in "node1", "node2":
+        flags = {"master": group.master, "hostname": host, "resources": "cpus:1;mem:256;disk:99"}
+        hosts[host] = OwnCluster(group.daemons, **flags)
+        group.mesos(f"volume create db --agent {host} --role db --size 10")
+    old, new = ({"db": {"role": "db", "on": [host], "volume": ["db:data"]}} for host in hosts)
+    leader = group.join("a", old, "Elected")
+    leader.reload()
+    group.settle(1)
+
+    leader.stop()
+    hosts["node1"].agent.kill()
+    group.kill_replica("db")
+    group.master.kill()
+    group.master.start()
+    leader.write(new).start().sees("is not the applied one")
+    assert "may leave its data behind" in leader.reload(status=1)
+
+    leader.write(old).reload()
+    group.mesos("agent gone node1 --yes")
+    eventually(lambda: group.connected() == {"db"}, SECONDS)
+    group.mesos("framework teardown db --yes")
+    leader.sees("It was torn down")
+    assert len(group.launches()) == 1
+    leader.write(new).reload()
+    group.settle(1)
 
 
 @long

@@ -34,7 +34,7 @@ def test_a_database_moves_to_an_empty_volume_only_after_a_teardown(site):
     runner = site.runner("a", database("node1")).start()
     first = site.settle(1)
 
-    cause = "its data is in volume 'db' on node1"
+    cause = "it uses volume 'db' on node1, and this change keeps none"
     assert cause in runner.write(database("node2")).reload(status=1)
     assert "would refuse" in runner.diff(status=1) and cause in runner.diff("--wait", status=1)
     runner.stop()

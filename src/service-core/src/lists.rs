@@ -15,7 +15,7 @@ use serde_json::Value;
 /// What a master has answered, in the order of the fields. In that order, the frameworks have the
 /// tasks of every agent that is registered.
 pub struct Reading {
-    /// False if it has refused a call of its v1 API with the status 503.
+    /// Whether its v1 API has responded, which it refuses with the status 503 until then.
     pub has_registry: bool,
     pub agents: Vec<Agent>,
     pub frameworks: Frameworks,
@@ -123,10 +123,12 @@ impl From<Value> for Container {
 }
 
 impl Reading {
-    /// `None` if the lists are empty only because the master knows nothing yet.
+    /// `None` if the lists may be empty only because the master knows nothing yet.
     pub fn trusted(self) -> Option<Lists> {
+        // Even the agents that have not reregistered come from the registry.
+        let has_registry = self.has_registry || !self.agents.is_empty();
         let agents = self.agents.into_iter();
-        self.has_registry.then(|| Lists {
+        has_registry.then(|| Lists {
             agents: agents.map(|agent| (agent.id.clone(), agent)).collect(),
             frameworks: self.frameworks.frameworks,
             completed: self.frameworks.completed_frameworks,

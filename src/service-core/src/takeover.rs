@@ -43,9 +43,9 @@ pub enum Refusal {
     #[error(transparent)]
     Move(#[from] Move),
     #[error(
-        "the master does not list its framework, so nothing shows whether this change keeps its \
-         data. Reload the applied definition first. If the service has ended, remove it from the \
-         files, reload, and add it again"
+        "the master does not list its framework, and this change may leave its data behind. \
+         Restore the applied definition, and reload. If its hosts will never return, run \
+         'mesos agent gone' for them, tear the service down, and make the change again"
     )]
     UnknownVolumes,
     #[error(

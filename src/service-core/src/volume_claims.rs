@@ -39,9 +39,10 @@ pub struct Conflict {
 /// A change that keeps none of a service's volumes.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "its data is in {left}, and this definition uses none of that. To move it deliberately, end \
-     the service with 'mesos framework teardown {framework_id}', copy the data, and apply this \
-     definition again"
+    "it uses {left}, and this change keeps none of that, so it would start without its data. \
+     If it has no data, run 'mesos framework teardown {framework_id}', and apply the change again. \
+     To move its data, revert the change, run that teardown, wait until its process has exited, \
+     copy the data, and make the change again"
 )]
 pub struct Move {
     left: String,
@@ -115,18 +116,12 @@ pub fn check_conflict<'a>(
     Ok(())
 }
 
-/// Refuses a definition that keeps none of the volumes `before`.
-pub fn check_change(before: &Claims, definition: &Definition, id: &str) -> Result<(), Move> {
-    if before.is_empty() || !before.is_disjoint(&claims(definition)) {
-        return Ok(());
-    }
-    Err(Move {
-        left: describe(before),
-        framework_id: id.to_owned(),
-    })
+/// Whether the definition has none of the volumes `before`.
+pub fn keeps_none(before: &Claims, definition: &Definition) -> bool {
+    !before.is_empty() && before.is_disjoint(&claims(definition))
 }
 
-/// [`check_change`] for a framework that the master lists.
+/// Refuses a definition that keeps none of the framework's volumes.
 pub fn check_move(definition: &Definition, own: &Framework, lists: &Lists) -> Result<(), Move> {
     // A new leader has the labels that one agent remembers, which can be old. A replica of this
     // version on a named host proves that the service already uses that host's volumes.
@@ -141,10 +136,14 @@ pub fn check_move(definition: &Definition, own: &Framework, lists: &Lists) -> Re
                 .hostname(&task.agent)
                 .is_some_and(|host| hosts.contains(host))
     });
-    match is_in_use {
-        true => Ok(()),
-        false => check_change(&listed(own), definition, &own.id),
+    let before = listed(own);
+    if is_in_use || !keeps_none(&before, definition) {
+        return Ok(());
     }
+    Err(Move {
+        left: describe(&before),
+        framework_id: own.id.clone(),
+    })
 }
 
 /// The agents on which a torn-down service may still use a volume of the definition, each with

@@ -3,17 +3,23 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use serde_json::json;
 use stout::names::counted;
 
 use super::keys::{HEALTH_CHECKS, KEYS};
 use super::{Containerizer, Definition, HealthCheck, Invalid, Protocol, Spelling, uris};
 
+/// The Mesos containerizer passes the command and all variables to its helper as one argument, in
+/// JSON. Linux allows 128 KiB for that, of which the agent's own variables need a part.
+const MAX_LAUNCH_BYTES: usize = 126 << 10;
+
 type Rule = fn(&Definition, Spelling) -> Result<(), String>;
 
-const RULES: [Rule; 8] = [
+const RULES: [Rule; 9] = [
     downloads,
     containerizer,
     variables,
+    launch_size,
     network,
     repeated_ports,
     mounts,
@@ -109,6 +115,22 @@ fn variables(definition: &Definition, spelling: Spelling) -> Result<(), String> 
         Some(name) => Err(format!("Both {env} and {secret} set {name}")),
         None => Ok(()),
     }
+}
+
+fn launch_size(definition: &Definition, _: Spelling) -> Result<(), String> {
+    let variables = definition.env.iter();
+    let variables: Vec<_> = variables
+        .map(|(name, value)| json!({"name": name, "value": value}))
+        .collect();
+    let bytes = json!([definition.command, variables]).to_string().len();
+    if definition.containerizer == Containerizer::Mesos && bytes > MAX_LAUNCH_BYTES {
+        return Err(
+            "The command and the variables need more than 126 KiB in all, so no agent \
+            could start the task. Put large values into a file"
+                .to_owned(),
+        );
+    }
+    Ok(())
 }
 
 fn network(definition: &Definition, spelling: Spelling) -> Result<(), String> {

@@ -1,9 +1,13 @@
 //! When a leader that reaches no master makes way. Times are durations since any fixed moment.
 //!
-//! It does so only for a standby that reaches one. If the masters are down for everybody, another
-//! leader would gain nothing, and might have old files.
+//! It does so only for a standby that reaches one, and has the applied definitions. Any other
+//! leader would gain nothing, and would keep the lead after the masters have returned.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
+
+use super::lease;
+use super::rules::{Record, State};
 
 /// How often each process tries to reach a master, and how long it waits for the answer.
 pub const PROBE_INTERVAL: Duration = Duration::from_secs(5);
@@ -15,9 +19,25 @@ const HANDOVER_AFTER: Duration = Duration::from_secs(20);
 pub enum Contact {
     /// A master has answered the leader.
     Own,
-    /// No master has answered the leader, but a standby says that one answers it.
+    /// No master has answered the leader, and [`has_successor`] holds.
     OnlyStandby,
     None,
+}
+
+/// A standby that says that it reaches a master.
+pub struct Standby {
+    /// The name of its node.
+    pub member: String,
+    /// Those of its definitions.
+    pub hashes: BTreeSet<String>,
+}
+
+/// Whether the first of these standbys could run every service. Those before it in the election
+/// reach no master, and make way for it in turn.
+pub fn has_successor(standbys: &[Standby], records: &[Record]) -> bool {
+    let first = standbys.iter().min_by_key(|one| lease::number(&one.member));
+    let mut running = records.iter().filter(|one| one.state == State::Running);
+    first.is_some_and(|first| running.all(|record| first.hashes.contains(&record.definition)))
 }
 
 #[derive(Default)]
@@ -47,6 +67,27 @@ mod tests {
         let mut handover = Handover::default();
         let mut rounds = std::iter::zip(0.., rounds);
         rounds.any(|(number, contact)| handover.is_due(PROBE_INTERVAL * number, *contact))
+    }
+
+    #[test]
+    fn no_leader_makes_way_if_a_standby_with_other_files_would_follow() {
+        let standby = |member: &str, hash: &str| Standby {
+            member: member.to_owned(),
+            hashes: [hash.to_owned()].into(),
+        };
+        let records = [Record {
+            definition: "new".to_owned(),
+            ..Record::default()
+        }];
+        assert!(has_successor(
+            &[standby("a-2", "old"), standby("b-1", "new")],
+            &records
+        ));
+        assert!(!has_successor(
+            &[standby("a-2", "new"), standby("b-1", "old")],
+            &records
+        ));
+        assert!(!has_successor(&[], &records));
     }
 
     #[test]

@@ -14,13 +14,17 @@ pub enum Position {
     Missing,
 }
 
+/// The place of a member in the election.
+pub(super) fn number(member: &str) -> Option<u64> {
+    member.rsplit_once('-')?.1.parse().ok()
+}
+
 /// `members` are the names of the nodes, each of the form `RANDOM-NUMBER`.
 pub fn position(members: &[String], own: &str) -> Position {
     if !members.iter().any(|member| member == own) {
         return Position::Missing;
     }
 
-    let number = |name: &str| name.rsplit_once('-')?.1.parse::<u64>().ok();
     let first = members.iter().filter_map(|member| number(member)).min();
     if first.is_some() && first == number(own) {
         Position::First

@@ -131,8 +131,8 @@ impl Reload<'_> {
         let recorded_id = self.record.and_then(|one| one.framework_id.as_ref());
         let is_void = recorded_id.is_some_and(|id| lists.rules_out(id, &definition.name));
         let record = rules::applied(self.record, &hash, found.as_ref(), is_void);
-        if let (None, Some(id)) = (found, &record.framework_id) {
-            self.check_unlisted_move(definition, id)?;
+        if found.is_none() && record.framework_id.is_some() && self.may_move(definition) {
+            return Err(Refusal::UnknownVolumes);
         }
 
         let is_current = self.current.is_some_and(|one| one.hash() == hash);
@@ -141,17 +141,13 @@ impl Reload<'_> {
 
     /// A new leader does not list a service whose hosts are down, which is just when a user may
     /// change them. Only the applied definition then shows where the data is.
-    fn check_unlisted_move(&self, definition: &Definition, id: &str) -> Result<(), Refusal> {
+    fn may_move(&self, definition: &Definition) -> bool {
         let is_recorded =
             |one: &Definition| self.record.is_some_and(|r| r.definition == one.hash());
         match self.current.filter(|current| is_recorded(current)) {
-            _ if is_recorded(definition) => Ok(()),
-            Some(applied) => {
-                let before = volume_claims::claims(applied);
-                Ok(volume_claims::check_change(&before, definition, id)?)
-            }
-            None if definition.is_pinned() => Err(Refusal::UnknownVolumes),
-            None => Ok(()),
+            _ if is_recorded(definition) => false,
+            Some(applied) => volume_claims::keeps_none(&volume_claims::claims(applied), definition),
+            None => definition.is_pinned(),
         }
     }
 }

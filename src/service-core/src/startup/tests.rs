@@ -137,7 +137,7 @@ fn a_reload_does_not_move_a_service_that_a_new_master_does_not_list() {
     let moved = database("node2");
     assert!(matches!(
         reload(Some(&before), &moved),
-        Err(Refusal::Move(_))
+        Err(Refusal::UnknownVolumes)
     ));
     assert!(matches!(
         reload(Some(&moved), &moved),

@@ -155,11 +155,9 @@ impl Client {
         Ok(())
     }
 
-    /// Whether a client without a login may change the node, or the nodes below it.
-    pub async fn is_open(&self, path: &str) -> Result<bool, Error> {
-        let (acls, _) = self.up().await?.get_acl(path).await?;
-        let mut public = acls.iter().filter(|acl| acl.scheme() == "world");
-        Ok(public.any(|acl| !Permission::READ.has(acl.permission())))
+    /// The ACL of a node.
+    pub async fn acls(&self, path: &str) -> Result<Vec<Acl>, Error> {
+        Ok(self.up().await?.get_acl(path).await?.0)
     }
 
     /// Replaces the ACL of a node.

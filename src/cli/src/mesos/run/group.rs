@@ -30,6 +30,7 @@ use tokio::time::timeout;
 use zookeeper::Url;
 
 use self::control::Reloads;
+use self::election::Candidate;
 pub use self::election::Leadership;
 pub use self::member::Member;
 use self::records::Records;
@@ -101,7 +102,8 @@ impl Process<'_> {
                 None => {
                     let records = Records::in_memory(&self.files.current);
                     let group = uuid::Uuid::new_v4().to_string();
-                    self.lead(Supervisor::new(cluster, group, records)).await
+                    self.lead(Supervisor::new(cluster, group, records.into()))
+                        .await
                 }
             }
         };
@@ -117,28 +119,25 @@ impl Process<'_> {
         cluster: Rc<SharedCluster>,
     ) -> Result<Infallible, Failure> {
         loop {
-            let (standing_by, is_standby) = watch::channel(false);
+            let candidate = Candidate {
+                cluster: &cluster,
+                standing_by: watch::Sender::new(false),
+                hashes: self.files.hashes().into(),
+            };
             let leadership = tokio::select! {
-                elected = election::campaign(url, &standing_by, &cluster) => Arc::new(elected?),
-                never = self.stand_by(is_standby) => match never {},
+                elected = election::campaign(url, &candidate) => Arc::new(elected?),
+                never = self.stand_by(&candidate) => match never {},
             };
             self.leadership = Some(leadership.clone());
             Log::default().line("Elected as the leader");
 
-            let term = async {
-                leadership.close_nodes(url).await;
-                let records = Records::in_zookeeper(leadership.clone()).await?;
-                let group = url.node().to_owned();
-                let supervisor = Supervisor::new(cluster.clone(), group, records);
-                self.lead(supervisor).await
-            };
             let cause = tokio::select! {
                 biased;
                 cause = leadership.keep() => cause,
-                cause = leadership.make_way(&cluster) => cause,
-                Err(failure) = term => match leadership.is_valid() {
-                    true => return Err(failure),
-                    false => failure.to_string(),
+                end = self.hold_office(url, &cluster, &leadership) => match end {
+                    Ok(cause) => cause,
+                    Err(failure) if leadership.is_valid() => return Err(failure),
+                    Err(failure) => failure.to_string(),
                 },
             };
 
@@ -147,6 +146,26 @@ impl Process<'_> {
             ));
             leadership.resign().await;
             self.leadership = None;
+        }
+    }
+
+    /// Leads until a standby would do better, and returns why.
+    async fn hold_office(
+        &mut self,
+        url: &Url,
+        cluster: &Rc<SharedCluster>,
+        leadership: &Arc<Leadership>,
+    ) -> Result<String, Failure> {
+        let records = Rc::new(Records::in_zookeeper(leadership.clone()).await?);
+        let supervisor = Supervisor::new(cluster.clone(), url.node().to_owned(), records.clone());
+        let closing = async {
+            leadership.close_nodes(url).await;
+            std::future::pending().await
+        };
+        tokio::select! {
+            Err(failure) = self.lead(supervisor) => Err(failure),
+            cause = leadership.make_way(cluster, &records) => Ok(cause),
+            never = closing => never,
         }
     }
 
@@ -163,7 +182,8 @@ impl Process<'_> {
         }
     }
 
-    async fn stand_by(&mut self, mut is_standby: watch::Receiver<bool>) -> Infallible {
+    async fn stand_by(&mut self, candidate: &Candidate<'_>) -> Infallible {
+        let mut is_standby = candidate.standing_by.subscribe();
         loop {
             // A reload right after the start stays pending if this process wins the election.
             self.reloads.wait().await;
@@ -173,6 +193,7 @@ impl Process<'_> {
                 false => Err(Kind::Unreachable.because("ZooKeeper does not respond")),
             };
 
+            candidate.hashes.replace(self.files.hashes());
             let result = result.map_err(|failure| failure.and("Nothing was applied"));
             self.reloads.take().answer(result).await;
         }

@@ -4,18 +4,23 @@ use libprocess::http::StatusCode;
 use service_core::lists::{Agent, Lists, Reading};
 
 use crate::mesos::client::Server;
-use crate::mesos::cluster::Cluster;
+use crate::mesos::cluster::{Cluster, follow_leader};
 use crate::mesos::model::AgentState;
 use crate::mesos::{Failure, Kind};
 
 /// Each refuses a GET with the status 405, but with 503 until the master has read its registry.
 /// They have separate passwords, and a scheduler has that of the first.
-const APIS: [&str; 2] = ["/master/api/v1/scheduler", "/master/api/v1"];
+const APIS: [&str; 2] = ["/api/v1/scheduler", "/api/v1"];
 
 /// Fails as [`Kind::Unreachable`] if the lists cannot be trusted yet.
 pub async fn read_once(master: &Server) -> Result<Lists, Failure> {
-    let has_registry = has_registry(master).await?;
     let mut agents = master.admitted_agents(None).await?;
+    let has_registry =
+        agents.is_empty() && api_status(master).await? == StatusCode::METHOD_NOT_ALLOWED;
+    if has_registry {
+        // The recovery may have ended since the first list.
+        agents = master.admitted_agents(None).await?;
+    }
     let frameworks = master.get("/master/frameworks").await?;
     master.mark_disconnected(&mut agents).await?;
 
@@ -33,7 +38,7 @@ pub async fn read_once(master: &Server) -> Result<Lists, Failure> {
     };
     reading.trusted().ok_or_else(|| {
         Kind::Unreachable.because(format!(
-            "{master} has not finished its recovery, so it does not know the cluster yet"
+            "{master} lists no agent, and has not finished its recovery or does not show that"
         ))
     })
 }
@@ -48,15 +53,20 @@ pub async fn read(cluster: &mut Cluster) -> Result<Lists, Failure> {
     }
 }
 
-async fn has_registry(master: &Server) -> Result<bool, Failure> {
+/// Whether the master answers, and accepts the password of a scheduler.
+pub async fn serves_schedulers(master: &Server) -> Result<bool, Failure> {
+    follow_leader(master).await?;
+    let response = master.probe(APIS[0], master.headers()?).await?;
+    Ok(response.status != StatusCode::UNAUTHORIZED)
+}
+
+/// That of the first API that lets the request in.
+async fn api_status(master: &Server) -> Result<StatusCode, Failure> {
+    let mut status = StatusCode::FORBIDDEN;
     for path in APIS {
-        match master.probe(path, master.headers()?).await?.status {
-            StatusCode::METHOD_NOT_ALLOWED => break,
-            // A proxy in front of a master that is down has the other two.
-            status if matches!(status.as_u16(), 502..=504) => return Ok(false),
-            // Somebody whom both APIs refuse can only look, and starts no service.
-            _ => {}
+        if matches!(status.as_u16(), 401 | 403 | 404) {
+            status = master.probe(path, master.headers()?).await?.status;
         }
     }
-    Ok(true)
+    Ok(status)
 }

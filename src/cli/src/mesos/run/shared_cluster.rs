@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::coalesced::Coalesced;
 use super::{lists, refresh_leader};
 use crate::mesos::client::Server;
-use crate::mesos::cluster::{Cluster, follow_leader};
+use crate::mesos::cluster::Cluster;
 use crate::mesos::output::time;
 use crate::mesos::{Failure, Kind};
 
@@ -62,11 +62,11 @@ impl SharedCluster {
             .unwrap_or_default()
     }
 
-    /// Whether a master answers in time. A refusal is an answer too.
+    /// Whether a master answers in time, and accepts this process's password.
     pub async fn is_reachable(&self) -> bool {
         let answers = |master: Server| async move {
-            let result = timeout(PROBE_INTERVAL, follow_leader(&master)).await;
-            result.is_ok_and(|result| result.err().is_none_or(|one| one.kind != Kind::Unreachable))
+            let result = timeout(PROBE_INTERVAL, lists::serves_schedulers(&master)).await;
+            matches!(result, Ok(Ok(true)))
         };
         let mut cluster = self.cluster();
         if answers(cluster.master.clone()).await {

@@ -104,6 +104,10 @@ fn a_mistake_has_its_line_and_cause_but_no_value_of_a_variable() {
             &format!("env.A = 'hunter2{}'", "x".repeat(200_000)),
             "128 KiB",
         ),
+        (
+            &format!("env.A = '{}'", "\"".repeat(70_000)),
+            "126 KiB in all",
+        ),
         (&format!("command = ['{}']", "x".repeat(200_000)), "128 KiB"),
         (&format!("{} = 1", "x".repeat(5_000_000)), "xxx...'"),
         ("[a]", "line 4: duplicate key"),

@@ -3,6 +3,8 @@
 //! Each attempt has a session of its own, which also writes the records. ZooKeeper therefore
 //! refuses the writes of a leader whose session has expired.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -15,18 +17,26 @@ use zookeeper::session::{self, Refusal, Session};
 use zookeeper::{SESSION_TIMEOUT, Url};
 
 use super::place;
+use super::records::Records;
 use crate::mesos::Failure;
 use crate::mesos::run::coalesced::Coalesced;
 use crate::mesos::run::reporting::service_log::Log;
 use crate::mesos::run::shared_cluster::SharedCluster;
-use service_core::group::handover::{Contact, Handover, PROBE_INTERVAL};
+use service_core::group::handover::{self, Contact, Handover, PROBE_INTERVAL, Standby};
 use service_core::group::lease::{Lease, Position, position};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const RESIGN_TIMEOUT: Duration = Duration::from_secs(2);
 pub const ANY_VERSION: i32 = -1;
-/// The content of the node of a standby that reaches a master.
-const READY: &[u8] = b"ready";
+
+/// What a process shows to others while it waits for its turn.
+pub struct Candidate<'a> {
+    pub cluster: &'a SharedCluster,
+    /// Whether another process is known to lead.
+    pub standing_by: watch::Sender<bool>,
+    /// Those of its definitions.
+    pub hashes: RefCell<BTreeSet<String>>,
+}
 
 /// This process's node among the members.
 struct Candidacy {
@@ -43,21 +53,17 @@ pub struct Leadership {
     confirmation: Coalesced<bool>,
 }
 
-/// Returns when this process leads. `standing_by` says whether another one is known to lead.
-pub async fn campaign(
-    url: &Url,
-    standing_by: &watch::Sender<bool>,
-    cluster: &SharedCluster,
-) -> Result<Leadership, Failure> {
+/// Returns when this process leads.
+pub async fn campaign(url: &Url, candidate: &Candidate<'_>) -> Result<Leadership, Failure> {
     let mut reported = String::new();
     loop {
-        let cause = match attempt(url, standing_by, cluster).await {
+        let cause = match attempt(url, candidate).await {
             Ok(leadership) => return Ok(leadership),
             Err(Refusal::Final(cause)) => return Err(Failure::new(format!("--election: {cause}"))),
             Err(Refusal::Passing(cause)) => cause,
         };
 
-        if standing_by.send_replace(false) || cause != reported {
+        if candidate.standing_by.send_replace(false) || cause != reported {
             Log::default().line(&format!("Waiting for ZooKeeper: {cause}"));
             reported = cause;
         }
@@ -65,11 +71,7 @@ pub async fn campaign(
     }
 }
 
-async fn attempt(
-    url: &Url,
-    standing_by: &watch::Sender<bool>,
-    cluster: &SharedCluster,
-) -> Result<Leadership, Refusal> {
+async fn attempt(url: &Url, candidate: &Candidate<'_>) -> Result<Leadership, Refusal> {
     let (client, _) = session::connect(url, SESSION_TIMEOUT).await?;
     let limit = client.timeout();
     let [members, services] = place::FOLDERS.map(|name| Session {
@@ -80,8 +82,8 @@ async fn attempt(
     let candidacy = within(limit, Candidacy::join(members)).await?;
 
     let origin = tokio::select! {
-        elected = candidacy.await_turn(limit, standing_by) => elected?,
-        never = candidacy.advertise(cluster) => match never {},
+        elected = candidacy.await_turn(limit, &candidate.standing_by) => elected?,
+        never = candidacy.advertise(candidate) => match never {},
     };
     Ok(Leadership {
         candidacy,
@@ -148,27 +150,34 @@ impl Candidacy {
         }
     }
 
-    /// Keeps the node's content true, for a leader that reaches no master.
-    async fn advertise(&self, cluster: &SharedCluster) -> Infallible {
-        let mut written = false;
+    /// While this process reaches a master, its node has its hashes, for a leader that does not.
+    async fn advertise(&self, candidate: &Candidate<'_>) -> Infallible {
+        let mut written = Vec::new();
         loop {
-            let is_ready = cluster.is_reachable().await;
-            let (client, data) = (&self.members.client, if is_ready { READY } else { b"" });
-            if is_ready != written && client.set(&self.path(), data, ANY_VERSION).await.is_ok() {
-                written = is_ready;
+            let data = match candidate.cluster.is_reachable().await {
+                true => serde_json::to_vec(&*candidate.hashes.borrow()).unwrap_or_default(),
+                false => Vec::new(),
+            };
+            let (client, path) = (&self.members.client, self.path());
+            if data != written && client.set(&path, &data, ANY_VERSION).await.is_ok() {
+                written = data;
             }
             sleep(PROBE_INTERVAL).await;
         }
     }
 
-    async fn has_ready_standby(&self) -> bool {
-        let names = self.members.children().await.unwrap_or_default();
-        for name in names.iter().filter(|name| **name != self.name) {
-            if matches!(self.members.get(name).await, Ok(Some((data, _))) if data == READY) {
-                return true;
+    /// Those that reach a master.
+    async fn standbys(&self) -> Result<Vec<Standby>, Refusal> {
+        let mut standbys = Vec::new();
+        for member in self.members.children().await? {
+            if member != self.name
+                && let Some((data, _)) = self.members.get(&member).await?
+                && let Ok(hashes) = serde_json::from_slice(&data)
+            {
+                standbys.push(Standby { member, hashes });
             }
         }
-        false
+        Ok(standbys)
     }
 
     async fn position(&self) -> Result<Position, Refusal> {
@@ -227,13 +236,15 @@ impl Leadership {
     }
 
     /// Returns, with the cause, once a standby would serve the services better.
-    pub async fn make_way(&self, cluster: &SharedCluster) -> String {
+    pub async fn make_way(&self, cluster: &SharedCluster, records: &Records) -> String {
         let mut handover = Handover::default();
         loop {
             sleep(PROBE_INTERVAL).await;
             let contact = if cluster.is_reachable().await {
                 Contact::Own
-            } else if self.candidacy.has_ready_standby().await {
+            } else if let Ok(standbys) = self.candidacy.standbys().await
+                && handover::has_successor(&standbys, &records.all())
+            {
                 Contact::OnlyStandby
             } else {
                 Contact::None
@@ -250,7 +261,7 @@ impl Leadership {
             client: self.services.client.clone(),
             url: url.clone(),
         };
-        place::close_nodes(&group).await;
+        place::close_nodes(&group, &self.candidacy.path()).await;
     }
 
     /// Asks ZooKeeper, because the clock of a suspended machine stands still. It is a write,

@@ -25,7 +25,7 @@ pub struct Group {
     /// The value of [`outcomes::version::GROUP_LABEL`].
     pub id: String,
     pub cluster: Rc<SharedCluster>,
-    pub records: Records,
+    pub records: Rc<Records>,
 }
 
 pub struct Member {

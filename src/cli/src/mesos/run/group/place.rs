@@ -1,7 +1,10 @@
 //! The group's place in ZooKeeper: its URL, and who may change its nodes.
 
+use std::time::Duration;
+
 use service_core::definition::values::is_blank;
-use zookeeper::client::Error;
+use tokio::time::sleep;
+use zookeeper::client::{Acl, Error, Permission};
 use zookeeper::session::Session;
 use zookeeper::{Url, UrlError};
 
@@ -10,6 +13,15 @@ use crate::mesos::run::reporting::service_log::Log;
 
 /// The nodes below the URL's path.
 pub const FOLDERS: [&str; 2] = ["members", "services"];
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+enum Closing {
+    Needless,
+    Done,
+    /// The members do not agree on a login.
+    Disputed,
+}
 
 /// Reads the value of `--election`.
 pub fn parse(text: &str) -> Result<Url, Failure> {
@@ -42,21 +54,30 @@ fn why_unreadable(text: &str) -> String {
 }
 
 /// Nodes from before the group had a login are open to everybody, until its leader closes them.
-pub async fn close_nodes(group: &Session) {
-    if group.url.credentials.is_none() {
-        return;
-    }
-    match close_all(group).await {
-        Ok(0) => {}
-        Ok(_) => Log::default().line("Closed the group's nodes to clients without its login"),
-        Err(error) => Log::default().line(&format!(
-            "Warning: some of the group's nodes may still be open to everybody: {error}"
-        )),
+/// `own` is the path of the leader's node among the members.
+pub async fn close_nodes(group: &Session, own: &str) {
+    let mut reported = String::new();
+    while group.url.credentials.is_some() {
+        let cause = match close_all(group, own).await {
+            Ok(Closing::Needless) => return,
+            Ok(Closing::Done) => {
+                return Log::default()
+                    .line("Closed the group's nodes to clients without its login");
+            }
+            Ok(Closing::Disputed) => "another process has another login, or none".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        if cause != reported {
+            Log::default().line(&format!(
+                "Warning: the group's nodes may still be open to everybody: {cause}"
+            ));
+            reported = cause;
+        }
+        sleep(RETRY_INTERVAL).await;
     }
 }
 
-/// Returns how many were open.
-async fn close_all(group: &Session) -> Result<usize, Error> {
+async fn close_all(group: &Session, own: &str) -> Result<Closing, Error> {
     let client = &group.client;
     let [members, services] = FOLDERS.map(|name| group.url.below(name).path);
 
@@ -65,20 +86,37 @@ async fn close_all(group: &Session) -> Result<usize, Error> {
     let is_own = children.iter().all(|name| FOLDERS.contains(&name.as_str()));
     let parent = is_own.then(|| group.url.node().to_owned());
 
-    let mut count = 0;
-    for path in parent.iter().chain([&members, &services]) {
-        count += close(group, path).await?;
+    let records = client.children(&services).await?.into_iter();
+    let records = records.map(|name| format!("{services}/{name}"));
+    let mut open = Vec::new();
+    for path in parent
+        .into_iter()
+        .chain([members.clone(), services.clone()])
+        .chain(records)
+    {
+        if is_open(&client.acls(&path).await?) {
+            open.push(path);
+        }
     }
-    for name in client.children(&services).await? {
-        count += close(group, &format!("{services}/{name}")).await?;
+    if open.is_empty() {
+        return Ok(Closing::Needless);
     }
-    Ok(count)
+
+    // If the mistyped password is the leader's, closing would lock the others out for good.
+    let login = client.acls(own).await?;
+    for name in client.children(&members).await? {
+        if client.acls(&format!("{members}/{name}")).await? != login {
+            return Ok(Closing::Disputed);
+        }
+    }
+    for path in open {
+        client.set_acls(&path, group.acls()).await?;
+    }
+    Ok(Closing::Done)
 }
 
-async fn close(group: &Session, path: &str) -> Result<usize, Error> {
-    let is_open = group.client.is_open(path).await?;
-    if is_open {
-        group.client.set_acls(path, group.acls()).await?;
-    }
-    Ok(is_open.into())
+/// Whether a client without a login may change the node, or the nodes below it.
+fn is_open(acls: &[Acl]) -> bool {
+    let mut public = acls.iter().filter(|acl| acl.scheme() == "world");
+    public.any(|acl| !Permission::READ.has(acl.permission()))
 }

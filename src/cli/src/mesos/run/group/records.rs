@@ -47,6 +47,10 @@ impl Records {
         self.known.borrow().keys().cloned().collect()
     }
 
+    pub fn all(&self) -> Vec<Record> {
+        self.known.borrow().values().cloned().collect()
+    }
+
     pub fn get(&self, name: &str) -> Option<Record> {
         self.known.borrow().get(name).cloned()
     }

@@ -31,6 +31,10 @@ pub struct Files {
 }
 
 impl Files {
+    pub fn hashes(&self) -> BTreeSet<String> {
+        self.current.values().map(Definition::hash).collect()
+    }
+
     pub fn replace(&mut self, definitions: Definitions) {
         self.history.add(&definitions);
         self.current = definitions;
@@ -44,7 +48,7 @@ pub struct Supervisor {
 }
 
 impl Supervisor {
-    pub fn new(cluster: Rc<SharedCluster>, id: String, records: Records) -> Self {
+    pub fn new(cluster: Rc<SharedCluster>, id: String, records: Rc<Records>) -> Self {
         Self {
             group: Rc::new(Group {
                 id,
