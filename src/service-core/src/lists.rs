@@ -174,6 +174,10 @@ impl Framework {
         self.label_values(GROUP_LABEL).next()
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.tasks.is_empty() && self.unreachable_tasks.is_empty()
+    }
+
     pub fn active_tasks(&self) -> impl Iterator<Item = &Task> {
         self.tasks
             .iter()

@@ -110,11 +110,7 @@ fn only_one(
     mut namesakes: Vec<&Framework>,
     is_same_service: impl Fn(&Framework) -> bool,
 ) -> Result<Option<&Framework>, Refusal> {
-    let is_in_use = |framework: &&Framework| {
-        framework.connected
-            || !framework.tasks.is_empty()
-            || !framework.unreachable_tasks.is_empty()
-    };
+    let is_in_use = |framework: &&Framework| framework.connected || !framework.is_empty();
     if namesakes.iter().any(is_in_use) {
         namesakes.retain(is_in_use);
     } else if namesakes.iter().all(|framework| is_same_service(framework)) {

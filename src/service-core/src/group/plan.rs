@@ -123,6 +123,7 @@ impl Reload<'_> {
     /// the scheduler can go on as it is.
     pub fn apply(&self, definition: &Definition, lists: &Lists) -> Result<Option<Record>, Refusal> {
         let comparison = Comparison::new(definition, lists, self.principal, self.record)?;
+        let is_empty = comparison.framework.is_some_and(Framework::is_empty);
         let found = comparison
             .unless_held(|id| id == self.group)?
             .found(self.group);
@@ -130,7 +131,12 @@ impl Reload<'_> {
         let hash = definition.hash();
         let recorded_id = self.record.and_then(|one| one.framework_id.as_ref());
         let is_void = recorded_id.is_some_and(|id| lists.rules_out(id, &definition.name));
-        let record = rules::applied(self.record, &hash, found.as_ref(), is_void);
+        let mut record = rules::applied(self.record, &hash, found.as_ref(), is_void);
+        // A new framework may have yet to lose its claim. Its ID in the record would hide the
+        // service's real framework from every later comparison.
+        if is_empty && record.framework_id.as_ref() != recorded_id {
+            record.framework_id = None;
+        }
         if let (None, Some(id)) = (found, &record.framework_id) {
             self.check_unlisted_move(definition, id)?;
         }

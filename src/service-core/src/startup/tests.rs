@@ -151,6 +151,28 @@ fn a_reload_does_not_move_a_service_that_a_new_master_does_not_list() {
 }
 
 #[test]
+fn a_reload_does_not_record_a_framework_that_has_yet_to_claim_its_name() {
+    let (definition, scaled) = (database("node1"), database("node1 node2"));
+    let recorded_id = |earlier_id, tasks| {
+        let earlier = record(&definition, earlier_id);
+        let reload = Reload {
+            group: "group",
+            principal: "",
+            record: Some(&earlier),
+            current: Some(&definition),
+        };
+        let mut listed = framework(&definition);
+        listed["tasks"] = tasks;
+        let applied = reload.apply(&scaled, &lists(&[listed], "node2"));
+        applied.unwrap().unwrap().framework_id
+    };
+
+    assert_eq!(recorded_id(None, json!([])), None);
+    assert_eq!(recorded_id(None, json!([{}])).unwrap(), "1");
+    assert_eq!(recorded_id(Some("1"), json!([])).unwrap(), "1");
+}
+
+#[test]
 fn a_known_database_waits_only_for_its_own_hosts() {
     let definition = database("node1");
     let (listed, applied) = ([framework(&definition)], record(&definition, Some("1")));
