@@ -96,17 +96,17 @@ impl Service {
             framework_id: None,
             user: None,
             labels: self.labels(),
-            start: Start::default(),
+            start: Start {
+                update: self.update_at_rest(),
+                ..Start::default()
+            },
         };
         match &choice {
             Choice::New => {}
             Choice::Existing(found) | Choice::Leave(found) => {
                 self.adopt(found, lists, &mut subscription);
             }
-            Choice::Unlisted(id) => {
-                subscription.framework_id = Some(id.clone());
-                subscription.start.update = Update::Idle;
-            }
+            Choice::Unlisted(id) => subscription.framework_id = Some(id.clone()),
         }
 
         let awaited = self.awaited_agents(lists, &subscription);
@@ -185,6 +185,15 @@ impl Service {
         labels
     }
 
+    /// Even a new framework can get replicas of another version, from a takeover that this
+    /// process has missed.
+    fn update_at_rest(&self) -> Update {
+        match self.origin {
+            Origin::CommandLine(Permissions { update: false, .. }) => Update::Off,
+            _ => Update::Idle,
+        }
+    }
+
     /// Takes over the ID, the user, the replicas, and the labels that outlast a process.
     fn adopt(&self, found: &Framework, lists: &Lists, subscription: &mut Subscription) {
         let own = found
@@ -203,13 +212,8 @@ impl Service {
         } else if begins_update && tasks.is_empty() {
             // No old replica will begin this update, but a failure must still be recorded.
             Update::Rolling
-        } else if matches!(
-            self.origin,
-            Origin::CommandLine(Permissions { update: false, .. })
-        ) {
-            Update::Off
         } else {
-            Update::Idle
+            self.update_at_rest()
         };
 
         // A rollback must not fail because a replica of the good version ends meanwhile.

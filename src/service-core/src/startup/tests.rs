@@ -191,6 +191,20 @@ fn a_known_database_waits_only_for_its_own_hosts() {
 }
 
 #[test]
+fn the_scheduler_of_a_new_framework_may_replace_replicas_of_other_versions() {
+    let (definition, lists) = (database("node1"), lists(&[], ""));
+    let fresh = record(&definition, None);
+    let update = |service: Service| match service.decide(&lists, Some(&fresh)) {
+        Ok(Decision::Subscribe(subscription)) => subscription.start.update,
+        _ => panic!("it does not subscribe"),
+    };
+
+    assert_eq!(update(in_group(&definition)), Update::Idle);
+    let plain = Origin::CommandLine(Permissions::default());
+    assert_eq!(update(service(&definition, plain)), Update::Off);
+}
+
+#[test]
 fn a_new_framework_gives_way_while_an_agent_has_not_reregistered() {
     let definition = database("node1");
     let (own, listed) = (alone(&definition), [framework(&definition)]);
