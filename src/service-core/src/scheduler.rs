@@ -61,6 +61,8 @@ pub struct Start {
     pub checked: Vec<String>,
     /// The IDs of the live and ended tasks that are known to predate the update.
     pub earlier: BTreeSet<String>,
+    /// The IDs of the tasks whose end no scheduler has acknowledged.
+    pub ended: BTreeSet<String>,
     /// The version of the tasks whose ID has none.
     pub implicit_version: Option<String>,
     pub update: Update,
@@ -220,7 +222,7 @@ impl Scheduler {
             is_offered_gpus: template.definition.gpus.is_some(),
             allowed_agents: BTreeSet::new(),
             placement: Placement::new(pulls, seed),
-            restoration: Restoration::new(&template, start.history),
+            restoration: Restoration::new(&template, start.history, start.ended),
             sought_version: template.version.clone(),
             template,
             reboot: None,

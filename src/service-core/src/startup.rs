@@ -42,6 +42,7 @@ pub struct Service {
     pub process: String,
 }
 
+#[expect(clippy::large_enum_variant, reason = "it is matched at once")]
 pub enum Decision<'a> {
     /// Replicas may run on these agents, which have not reregistered.
     Await(Vec<&'a Agent>),
@@ -222,11 +223,14 @@ impl Service {
             .tasks
             .iter()
             .filter(|task| task.health_check.is_some());
+        let has_ended = |task: &&lists::Task| task.state == lists::State::Inactive;
+        let ended = found.tasks.iter().filter(has_ended);
 
         subscription.framework_id = Some(found.id.clone());
         subscription.user = Some(found.user.clone());
         subscription.start = Start {
             earlier: earlier.map(|task| task.id.clone()).collect(),
+            ended: ended.map(|task| task.id.clone()).collect(),
             checked: checked.map(|task| task.id.clone()).collect(),
             tasks,
             implicit_version: Some(versions.implicit),

@@ -4,7 +4,7 @@
 //! A replica that somebody kills gets the new version, because that finishes an update by hand.
 //! A service with volumes is left out: the new version may have changed the data on that host.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use outcomes::version;
@@ -19,10 +19,12 @@ pub struct Restoration {
     templates: BTreeMap<String, Arc<Template>>,
     /// The version of each old replica that was lost and not restored, by its task ID.
     lost: BTreeMap<String, String>,
+    /// The tasks that are known to stop or to have ended, until a status says why.
+    unexplained: BTreeSet<String>,
 }
 
 impl Restoration {
-    pub fn new(current: &Template, history: Vec<Arc<Template>>) -> Self {
+    pub fn new(current: &Template, history: Vec<Arc<Template>>, ended: BTreeSet<String>) -> Self {
         let wanted = &current.definition;
         let usable = history.into_iter().filter(|old| {
             // Without `gpus`, the framework lacks the capability to be offered any.
@@ -42,6 +44,7 @@ impl Restoration {
         Self {
             templates: templates.collect(),
             lost: BTreeMap::new(),
+            unexplained: ended,
         }
     }
 }
@@ -50,33 +53,46 @@ impl Scheduler {
     /// Called before the status changes the task.
     pub(super) fn note_loss(&mut self, status: &TaskStatus) {
         let id = &status.task_id.value;
-        let Some(task) = self.tasks.get(id) else {
+        let task = self.tasks.get(id);
+        if task.is_none() && status.state() == TaskState::TaskRunning {
             // An unreachable replica has returned.
-            if status.state() == TaskState::TaskRunning {
-                self.restoration.lost.remove(id);
-            }
-            return;
-        };
+            self.restoration.lost.remove(id);
+        }
 
-        let is_lost = match status.state() {
-            TaskState::TaskStaging | TaskState::TaskStarting | TaskState::TaskRunning => false,
-            // Neither a health check nor a drain asks for the new version.
+        // Each task counts once, at the first status that says why it stops.
+        let is_stopping = task.is_some_and(|task| task.phase == Phase::Stopping);
+        let is_unexplained = self.restoration.unexplained.remove(id);
+        if !is_unexplained && (task.is_none() || is_stopping) {
+            return;
+        }
+
+        // Neither a health check nor a drain asks for the new version.
+        let is_involuntary = status.healthy.or(task.and_then(|task| task.healthy)) == Some(false)
+            || status.reason() == Reason::AgentDraining;
+        match status.state() {
+            TaskState::TaskStaging | TaskState::TaskStarting | TaskState::TaskRunning => {}
+            TaskState::TaskKilling | TaskState::TaskKilled if is_involuntary => self.count_loss(id),
+            TaskState::TaskKilled if status.reason() != Reason::Reconciliation => {}
+            // Only the agent's own last update is sure to have the cause.
             TaskState::TaskKilling | TaskState::TaskKilled => {
-                status.healthy.or(task.healthy) == Some(false)
-                    || status.reason() == Reason::AgentDraining
+                self.restoration.unexplained.insert(id.clone());
             }
-            _ => true,
-        };
-        if is_lost {
-            self.note_silent_loss(&task.clone());
+            _ if is_stopping => {}
+            _ => self.count_loss(id),
         }
     }
 
     pub(super) fn note_silent_loss(&mut self, task: &Task) {
         // A task that is stopping was counted when it began to stop.
-        let version = self.version_of(&task.id).to_owned();
-        if task.phase != Phase::Stopping && self.restoration.templates.contains_key(&version) {
-            self.restoration.lost.insert(task.id.clone(), version);
+        if task.phase != Phase::Stopping {
+            self.count_loss(&task.id);
+        }
+    }
+
+    fn count_loss(&mut self, id: &str) {
+        let version = self.version_of(id).to_owned();
+        if self.restoration.templates.contains_key(&version) {
+            self.restoration.lost.insert(id.to_owned(), version);
         }
     }
 

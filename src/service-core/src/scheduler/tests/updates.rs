@@ -1,5 +1,7 @@
 //! Updates. The model checks each kill against the true state of the other replicas.
 
+use proto::mesos::v1::task_status::Reason;
+
 use super::model::Fault::{self, *};
 use super::*;
 use crate::scheduler::Update;
@@ -265,6 +267,34 @@ fn after_a_failed_update_a_lost_replica_returns_with_its_own_version() {
         (world.scheduler.old_count(), world.scheduler.healthy_count()),
         (3, 3)
     );
+}
+
+#[test]
+fn a_replica_that_ends_between_two_schedulers_is_restored_unless_it_was_killed() {
+    for (end, expected) in [(TaskState::TaskFailed, 3), (TaskState::TaskKilled, 2)] {
+        let mut world = after_failed_reload();
+        world.end_any_task(end);
+        world.run_without_scheduler();
+        world.restart_scheduler();
+        world.run(60);
+        assert_eq!(world.count("v1"), expected);
+    }
+}
+
+#[test]
+fn a_drained_replica_is_restored_although_a_reconciliation_reports_its_kill_first() {
+    let mut world = after_failed_reload();
+    let mut status = TaskStatus::default();
+    status.task_id.value = world.scheduler.live().next().unwrap().id.clone();
+    status.set_state(TaskState::TaskKilling);
+    for (reason, expected) in [
+        (Reason::Reconciliation, None),
+        (Reason::AgentDraining, Some(1)),
+    ] {
+        status.set_reason(reason);
+        world.scheduler.apply_status(&status);
+        assert_eq!(world.scheduler.restorable(), expected);
+    }
 }
 
 #[test]

@@ -58,7 +58,10 @@ impl World {
             size: Some([0.1, TASK_MEMORY, 0.0]),
             ..Task::new(id, &process.agent.to_string())
         });
+        let ended = self.processes.iter();
+        let ended = ended.filter(|(_, process)| process.known_to_master.state().is_terminal());
         let start = Start {
+            ended: ended.map(|(id, _)| id.clone()).collect(),
             checked: checked.map(|(id, _)| id.clone()).collect(),
             earlier,
             tasks: tasks.collect(),
@@ -102,6 +105,12 @@ impl World {
             .values_mut()
             .find(|process| process.program == program);
         found.unwrap().change(TaskFailed, None);
+    }
+
+    /// The master hears of each task's next update, but no scheduler does.
+    pub fn run_without_scheduler(&mut self) {
+        self.disconnect();
+        self.advance_processes();
     }
 
     /// Ends all tasks as a reboot of their machines does.
