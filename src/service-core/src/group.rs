@@ -9,5 +9,3 @@ pub mod history;
 pub mod lease;
 pub mod plan;
 pub mod rules;
-#[cfg(test)]
-mod tests;

@@ -63,3 +63,17 @@ impl Lease {
         self.until = Duration::ZERO;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_response_does_not_revive_a_lease() {
+        let second = Duration::from_secs(1);
+        let mut lease = Lease::new(Duration::ZERO, second * 10);
+
+        lease.renew(second * 9, second * 11);
+        assert!(!lease.is_valid(second * 11));
+    }
+}

@@ -24,25 +24,6 @@ fn started(goal: Goal, agents: usize) -> World {
 }
 
 #[test]
-fn any_faults_end_with_exactly_the_wanted_replicas() {
-    let mut kills = 0;
-    for seed in seeds(150) {
-        let wanted = 1 + seed as usize % 4;
-        let mut world = World::new(Goal::Replicas(wanted), 2 + seed as usize % 3, seed);
-        world.inject_faults(30);
-        assert_eq!(
-            world.placement().iter().sum::<usize>(),
-            wanted,
-            "seed {seed}"
-        );
-        assert_eq!(world.scheduler.healthy_count(), wanted, "seed {seed}");
-        assert!(world.is_idle(), "seed {seed}");
-        kills += world.kills;
-    }
-    assert!(kills > seeds(150).count(), "the model hardly tests kills");
-}
-
-#[test]
 fn a_single_task_never_runs_twice_and_an_interrupt_always_ends_the_wait() {
     for seed in seeds(150) {
         let mut world = World::new(Goal::Once, 2, seed);

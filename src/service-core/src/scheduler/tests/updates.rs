@@ -51,21 +51,6 @@ fn kills_restarts_failovers_and_partitions_end_with_exactly_the_new_replicas() {
 }
 
 #[test]
-fn crashes_may_end_an_update_but_not_the_supervision() {
-    for seed in seeds(36) {
-        let (mut world, wanted) = seeded(seed);
-        world.update_to("-- v2");
-        world.inject(
-            &[INTERRUPTIONS, &[Crash, Crash, Partition]].concat(),
-            12,
-            40,
-        );
-        world.run(25 * wanted);
-        assert_eq!(world.count("v1") + world.count("v2"), wanted, "seed {seed}");
-    }
-}
-
-#[test]
 fn a_broken_version_costs_at_most_one_replica_and_can_be_rolled_back() {
     for seed in seeds(36) {
         let (mut world, wanted) = seeded(seed);

@@ -36,17 +36,6 @@ fn awaited_hosts(world: &World) -> Vec<String> {
 }
 
 #[test]
-fn any_faults_end_with_one_replica_on_each_host_and_kill_none() {
-    for seed in seeds(60) {
-        let hosts = Vec::from_iter(0..=seed as usize % 3);
-        let mut world = pinned(&hosts, seed);
-        world.inject_faults(30);
-        assert_eq!(world.placement(), one_on_each(&hosts), "seed {seed}");
-        assert!(world.is_idle() && world.kills == 0, "seed {seed}");
-    }
-}
-
-#[test]
 fn an_interrupted_update_ends_with_one_new_replica_on_each_host() {
     let faults = [
         Disconnection,

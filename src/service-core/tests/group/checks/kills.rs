@@ -1,0 +1,141 @@
+//! Whether a scheduler may act at all, and whether each of its kills has a cause.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use outcomes::update::STABLE_SECONDS;
+use service_core::scheduler::{Effect, Report, Scheduler};
+use service_core::template::Template;
+
+use crate::cluster::Replica;
+use crate::files::{DB, Table};
+use crate::world::{TERMINAL, World, seconds};
+
+/// A scheduler confirms a kill with a list of the agents and a reconciliation. It cannot know of
+/// a change after that list, or of one whose update is still queued at the agent.
+const NEWS_DELAY: Duration = seconds(3);
+
+/// What the checks remember about one scheduler.
+pub struct Witness {
+    machine: usize,
+    table: Table,
+    hash: String,
+    version: String,
+    known_versions: Vec<String>,
+    /// When the master produced its latest list of agents.
+    pub listed_at: Duration,
+    /// The tasks that it has decided to kill.
+    condemned: BTreeSet<String>,
+    has_seen_failure: bool,
+}
+
+impl Witness {
+    pub fn new(machine: usize, template: &Template, history: &[Arc<Template>]) -> Self {
+        Self {
+            machine,
+            table: Table::of(&template.definition),
+            hash: template.definition.hash(),
+            version: template.version.clone(),
+            known_versions: history.iter().map(|old| old.version.clone()).collect(),
+            listed_at: Duration::ZERO,
+            condemned: BTreeSet::new(),
+            has_seen_failure: false,
+        }
+    }
+
+    fn knows_as_serving(&self, replica: &Replica) -> bool {
+        let is_old_news = |since| since + NEWS_DELAY < self.listed_at;
+        replica.serving_since.is_some_and(is_old_news)
+    }
+
+    fn may_count(&self, replica: &Replica) -> bool {
+        let is_recent = |time| time + NEWS_DELAY >= self.listed_at;
+        replica.last_served.is_some_and(is_recent) && !self.condemned.contains(&replica.id)
+    }
+}
+
+impl World {
+    pub fn note_subscription(&mut self, witness: &Witness) {
+        let facts = self.facts_of(witness.table.name);
+        facts.subscribed.insert(witness.hash.clone());
+        facts.was_run_by_hand |= witness.machine == TERMINAL;
+        facts.known_versions.clone_from(&witness.known_versions);
+    }
+
+    /// The scheduler is sending a launch or a kill.
+    pub fn check_authority(&mut self, witness: &Witness) {
+        let name = witness.table.name;
+        if witness.machine != TERMINAL && !self.facts[name].permitted.contains(&witness.hash) {
+            self.fail(format!("{name} runs a definition that nobody has applied"));
+        }
+    }
+
+    pub fn check_effects(&mut self, witness: &mut Witness, core: &Scheduler, effects: &[Effect]) {
+        let mut is_update = false;
+        for effect in effects {
+            match effect {
+                Effect::Report(Report::UpdateFailed(..)) => witness.has_seen_failure = true,
+                Effect::Report(Report::Replaced(_)) => is_update = true,
+                // The master forgets the kill of an unreachable task, which may return.
+                Effect::Report(Report::Ended(task, _)) => {
+                    witness.condemned.remove(&task.id);
+                }
+                Effect::Kill(task) if witness.condemned.insert(task.id.clone()) => {
+                    let victim = self.replicas.iter().find(|one| one.id == task.id);
+                    let serving = victim.filter(|one| witness.knows_as_serving(one));
+                    let fault = serving.and_then(|victim| match is_update {
+                        true => self.fault_of_replacement(witness, core, victim),
+                        false => self.fault_of_surplus(witness, victim),
+                    });
+                    if let Some(fault) = fault {
+                        let name = witness.table.name;
+                        self.fail(format!("a healthy replica of {name} is killed {fault}"));
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// The replicas that still serve, for all that the scheduler can know.
+    fn others<'a>(&'a self, witness: &'a Witness) -> impl Iterator<Item = &'a Replica> {
+        let own = self.replicas_of(witness.table.name);
+        own.filter(|replica| witness.may_count(replica))
+    }
+
+    fn fault_of_surplus(&self, witness: &Witness, victim: &Replica) -> Option<&'static str> {
+        let table = witness.table;
+        if table.name == DB && table.hosts().contains(&victim.agent) {
+            return Some("as a surplus on a named host");
+        }
+        (self.others(witness).count() < table.replicas).then_some("as a surplus, but is needed")
+    }
+
+    fn fault_of_replacement(
+        &self,
+        witness: &Witness,
+        core: &Scheduler,
+        victim: &Replica,
+    ) -> Option<&'static str> {
+        let is_proven = |replica: &Replica| {
+            let is_stable = |since| since + seconds(STABLE_SECONDS) <= self.now;
+            witness.may_count(replica) && replica.first_healthy.is_some_and(is_stable)
+        };
+        let mut new = self.replicas.iter().filter(|replica| {
+            replica.version() == witness.version && core.live().any(|task| task.id == replica.id)
+        });
+
+        if victim.version() == witness.version {
+            Some("for an update to its own version")
+        } else if witness.has_seen_failure {
+            Some("for an update that has failed")
+        } else if !new.all(is_proven) {
+            Some("before the new replicas have proven themselves")
+        } else if self.others(witness).count() + 1 < witness.table.replicas {
+            Some("for an update, and the service is two short")
+        } else {
+            None
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! The operator's service files: `web` has no volume, and `db` has one on each of its hosts.
+
+use std::fmt;
+use std::rc::Rc;
+
+use service_core::Definition;
+use service_core::definition::{Definitions, file};
+
+pub const WEB: &str = "web";
+pub const DB: &str = "db";
+pub const VOLUME: &str = "data";
+pub const BROKEN: &str = "broken";
+
+/// One table of a file.
+#[derive(Clone, Copy)]
+pub struct Table {
+    pub name: &'static str,
+    pub release: u64,
+    /// Its replicas fail within seconds, possibly after a first passed check.
+    pub is_broken: bool,
+    pub replicas: usize,
+    /// `db` runs on this agent and, with two replicas, on the next. It is 0 or 2, so a change of
+    /// the scale keeps a volume, and a change of this keeps none.
+    pub first_host: usize,
+}
+
+/// Each service has its own role, and resources that are reserved for it.
+pub fn role_of(name: &str) -> &'static str {
+    if name == DB { DB } else { WEB }
+}
+
+pub fn hostname(agent: usize) -> String {
+    format!("node{agent}")
+}
+
+impl Table {
+    pub fn of(definition: &Definition) -> Self {
+        Self {
+            name: role_of(&definition.name),
+            release: definition.command[1].parse().unwrap(),
+            is_broken: definition.command[0] == BROKEN,
+            replicas: definition.replicas(),
+            first_host: 2 * usize::from(definition.hosts().contains(&*hostname(2))),
+        }
+    }
+
+    pub fn hosts(&self) -> std::ops::Range<usize> {
+        self.first_host..self.first_host + self.replicas
+    }
+
+    pub fn move_to_other_hosts(&mut self) {
+        self.first_host = 2 - self.first_host;
+    }
+
+    fn program(&self) -> &str {
+        if self.is_broken { BROKEN } else { "serve" }
+    }
+
+    fn toml(&self) -> String {
+        let (name, replicas, release) = (self.name, self.replicas, self.release);
+        let mut text = format!(
+            "[{name}]\nuser = 'nobody'\nrole = '{name}'\nreplicas = {replicas}\n\
+             health-cmd = 'true'\ncommand = ['{}', '{release}']\n",
+            self.program()
+        );
+        if name == DB {
+            let hosts: Vec<_> = self.hosts().map(hostname).collect();
+            text += &format!("volume = ['{VOLUME}:/db']\non = {hosts:?}\n");
+        }
+        text
+    }
+}
+
+impl fmt::Debug for Table {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (name, program, release) = (self.name, self.program(), self.release);
+        write!(f, "{} x {name} '{program} {release}'", self.replicas)?;
+        if name == DB {
+            write!(f, " from {}", hostname(self.first_host))?;
+        }
+        Ok(())
+    }
+}
+
+pub fn parse(tables: &[Table]) -> Rc<Definitions> {
+    let text: String = tables.iter().map(Table::toml).collect();
+    let parsed = file::parse(&text).unwrap().into_iter();
+    Rc::new(parsed.map(|(_, one)| (one.name.clone(), one)).collect())
+}

@@ -1,0 +1,88 @@
+//! A whole group of `mesos run --file` under seeded faults, on a virtual clock.
+//!
+//! ```text
+//!  faults ─► files, signals ─► shell, once for each process ─► cluster: master and agents
+//!                               │      │                         │
+//!                        zookeeper   service_core (real)       checks
+//! ```
+//!
+//! A seed injects [`faults`], and then [`recovery`] ends them and waits for the services. The
+//! [`checks`] compare each decision with the true state. `RUN_SEEDS` sets the number of seeds, and
+//! `RUN_FIRST_SEED` the first.
+
+mod checks;
+mod cluster;
+mod faults;
+mod files;
+mod recovery;
+mod shell;
+mod simulation;
+mod world;
+mod zookeeper;
+
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use simulation::Simulation;
+use world::{Outcome, Path};
+
+const DEFAULT_SEEDS: u64 = 100;
+
+fn setting(name: &str, default: u64) -> u64 {
+    std::env::var(name).map_or(default, |value| value.parse().unwrap())
+}
+
+fn run(seed: u64, is_traced: bool) -> Outcome {
+    let mut simulation = Simulation::new(seed, is_traced);
+    let result = catch_unwind(AssertUnwindSafe(|| {
+        simulation.inject_faults();
+        simulation.recover();
+    }));
+    if result.is_err() {
+        simulation.world().fail("a panic".to_owned());
+    }
+    std::mem::take(&mut simulation.world().outcome)
+}
+
+#[test]
+fn a_group_harms_no_service_under_faults_and_converges_after_them() {
+    let first = setting("RUN_FIRST_SEED", 0);
+    let count = setting("RUN_SEEDS", DEFAULT_SEEDS);
+    let mut seeds_with = BTreeMap::<Path, u64>::new();
+    let mut failures = Vec::new();
+
+    for seed in first..first + count {
+        let outcome = run(seed, false);
+        for path in outcome.paths {
+            *seeds_with.entry(path).or_default() += 1;
+        }
+        if outcome.violations.is_empty() {
+            continue;
+        }
+        // A trace costs more than the run, so only the first failure is repeated with one.
+        if failures.is_empty() {
+            println!("Seed {seed}:\n{}", run(seed, true).trace);
+        }
+        failures.push(format!("seed {seed}: {}", outcome.violations.join("; ")));
+    }
+
+    println!("Of {count} seeds, these many took each path: {seeds_with:#?}");
+    assert!(
+        failures.is_empty(),
+        "{} seeds fail. Repeat one with RUN_SEEDS=1 and RUN_FIRST_SEED:\n{}",
+        failures.len(),
+        failures.join("\n")
+    );
+    // Other ranges may miss a rare path by chance.
+    if first == 0 && count >= DEFAULT_SEEDS {
+        assert_coverage(&seeds_with, count);
+    }
+}
+
+fn assert_coverage(seeds_with: &BTreeMap<Path, u64>, count: u64) {
+    let per_mille = |path| seeds_with.get(path).unwrap_or(&0) * 1000 / count;
+    for path in Path::REQUIRED {
+        assert!(per_mille(path) >= 5, "hardly any seed takes {path:?}");
+    }
+    assert!(per_mille(&Path::Converged) >= 980, "many seeds end early");
+}

@@ -1,0 +1,148 @@
+//! Advances the clock, and starts, polls and stops the processes.
+
+use std::cell::{RefCell, RefMut};
+use std::rc::Rc;
+use std::task::{Context, Waker};
+use std::time::Duration;
+
+use crate::checks::Facts;
+use crate::files::{self, DB, Table, WEB};
+use crate::shell::{self, Host, Job};
+use crate::world::{MACHINES, TERMINAL, TICK, World};
+
+pub struct Simulation {
+    world: Rc<RefCell<World>>,
+    processes: [Option<Job>; MACHINES],
+    /// When each machine's unit starts its process.
+    starts: [Option<Duration>; MACHINES],
+    /// The machines of the group.
+    pub size: usize,
+    /// The operator's repository, with the latest commit last.
+    pub commits: Vec<Vec<Table>>,
+}
+
+impl Simulation {
+    pub fn new(seed: u64, is_traced: bool) -> Self {
+        let mut world = World::new(seed, is_traced);
+        let size = match world.has_election {
+            true => 2 + world.below(2),
+            false => 1,
+        };
+        let names = world.pick(&[&[WEB][..], &[DB], &[DB, WEB]]);
+        let mut tables = Vec::new();
+        for name in names {
+            world.facts.insert(name, Facts::default());
+            tables.push(Table {
+                name,
+                release: 0,
+                is_broken: false,
+                replicas: world.random_scale(name),
+                first_host: 0,
+            });
+        }
+        let slots = world.slots;
+        world.log(format_args!(
+            "{size} processes; {slots} slots on each agent"
+        ));
+
+        Self {
+            world: Rc::new(RefCell::new(world)),
+            processes: Default::default(),
+            starts: std::array::from_fn(|machine| (machine < size).then_some(Duration::ZERO)),
+            size,
+            commits: vec![tables],
+        }
+    }
+
+    pub fn world(&self) -> RefMut<'_, World> {
+        self.world.borrow_mut()
+    }
+
+    /// Returns whether the condition came true in time.
+    pub fn run_until(&mut self, limit: Duration, is_done: impl Fn(&World) -> bool) -> bool {
+        let deadline = self.world().now + limit;
+        while !is_done(&self.world()) {
+            let now = self.world().now;
+            if now >= deadline || self.world().has_reached_limit() {
+                return false;
+            }
+            self.tick();
+        }
+        true
+    }
+
+    pub fn run_for(&mut self, time: Duration) {
+        self.run_until(time, |_| false);
+    }
+
+    fn tick(&mut self) {
+        let mut world = self.world();
+        world.now += TICK;
+        world.advance_zookeeper();
+        world.advance_cluster();
+        world.check_leaders();
+        let (now, first) = (world.now, world.below(MACHINES));
+        drop(world);
+
+        for machine in (first..first + MACHINES).map(|index| index % MACHINES) {
+            if self.starts[machine].take_if(|time| now >= *time).is_some() {
+                self.world().log(format_args!("p{machine} starts"));
+                self.processes[machine] = Some(Box::pin(shell::run_group(self.host(machine))));
+            }
+            if now >= self.world().machines[machine].paused_until {
+                let mut context = Context::from_waker(Waker::noop());
+                self.processes[machine].take_if(|job| job.as_mut().poll(&mut context).is_ready());
+            }
+        }
+    }
+
+    fn host(&self, machine: usize) -> Host {
+        Host::new(self.world.clone(), machine)
+    }
+
+    /// A process that gets a signal resigns, and one that crashes leaves its node behind.
+    pub fn restart(&mut self, machine: usize, is_graceful: bool, time: Duration) {
+        self.processes[machine] = None;
+        self.starts[machine] = Some(time);
+
+        let mut world = self.world();
+        world.log(format_args!("p{machine} ends. Graceful: {is_graceful}"));
+        if is_graceful {
+            world.resign(machine);
+        }
+        let state = &mut world.machines[machine];
+        (state.node, state.lease) = (None, None);
+        state.paused_until = Duration::ZERO;
+    }
+
+    /// Checks the tables out on these machines, and signals their processes.
+    pub fn deploy(&mut self, tables: &[Table], machines: &[usize]) {
+        let mut world = self.world();
+        world.log(format_args!("DEPLOY {tables:?} to {machines:?}"));
+        let files = files::parse(tables);
+        for machine in machines {
+            world.machines[*machine].files = files.clone();
+            world.machines[*machine].has_reload_request = true;
+        }
+    }
+
+    pub fn deploy_everywhere(&mut self, tables: &[Table]) {
+        self.deploy(tables, &Vec::from_iter(0..self.size));
+    }
+
+    pub fn run_by_hand(&mut self, table: Table) {
+        self.world().log(format_args!("BY HAND {table:?}"));
+        let definition = files::parse(&[table])[table.name].clone();
+        let process = shell::run_by_hand(self.host(TERMINAL), definition);
+        self.processes[TERMINAL] = Some(Box::pin(process));
+    }
+
+    /// Returns whether a command line was running.
+    pub fn stop_command_line(&mut self) -> bool {
+        let was_running = self.processes[TERMINAL].take().is_some();
+        if was_running {
+            self.world().log(format_args!("p{TERMINAL} is stopped"));
+        }
+        was_running
+    }
+}

@@ -1,0 +1,208 @@
+//! Everything outside the processes: the clock, the seed's numbers, the machines and the servers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{self, Write as _};
+use std::rc::Rc;
+use std::time::Duration;
+
+use rand_xoshiro::SplitMix64;
+use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
+use service_core::definition::Definitions;
+use service_core::group::lease::Lease;
+
+use crate::checks::Facts;
+use crate::cluster::{AGENTS, Agent, Master, Replica};
+use crate::zookeeper::ZooKeeper;
+
+pub const TICK: Duration = Duration::from_millis(500);
+/// Three machines for the group, and one for the operator's command line.
+pub const MACHINES: usize = 4;
+pub const TERMINAL: usize = 3;
+
+pub const fn seconds(count: u64) -> Duration {
+    Duration::from_secs(count)
+}
+
+/// Something that a seed has exercised.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Path {
+    ListsBeforeRegistry,
+    AwaitedAgents,
+    OldLabelsRecovered,
+    ResumedUnlisted,
+    ClaimLost,
+    TookOverReplicas,
+    Displaced,
+    LeaseEnded,
+    MadeWay,
+    HeldOldFiles,
+    HeldTornDown,
+    HeldReleased,
+    RefusedMove,
+    Replaced,
+    KilledSurplus,
+    UpdateComplete,
+    UpdateFailed,
+    UpdateOutlastedReboot,
+    AbandonedSilentReplica,
+    Drained,
+    CheckedRestoration,
+    Converged,
+    /// See [`World::note_adoption`].
+    LimitOfForgottenReplicas,
+    /// See [`World::excuse_forgotten_data`].
+    LimitOfForgottenData,
+    /// See [`World::check_release`].
+    LimitOfOldLabels,
+}
+
+impl Path {
+    /// The paths that at least one seed in 200 must take.
+    pub const REQUIRED: &[Self] = &[
+        Self::ListsBeforeRegistry,
+        Self::AwaitedAgents,
+        Self::OldLabelsRecovered,
+        Self::ResumedUnlisted,
+        Self::ClaimLost,
+        Self::TookOverReplicas,
+        Self::Displaced,
+        Self::LeaseEnded,
+        Self::MadeWay,
+        Self::HeldOldFiles,
+        Self::HeldTornDown,
+        Self::HeldReleased,
+        Self::RefusedMove,
+        Self::Replaced,
+        Self::KilledSurplus,
+        Self::UpdateComplete,
+        Self::UpdateFailed,
+        Self::AbandonedSilentReplica,
+        Self::Drained,
+        Self::CheckedRestoration,
+    ];
+}
+
+#[derive(Default)]
+pub struct Outcome {
+    pub violations: Vec<String>,
+    pub paths: BTreeSet<Path>,
+    pub trace: String,
+}
+
+#[derive(Default)]
+pub struct Machine {
+    pub files: Rc<Definitions>,
+    pub has_reload_request: bool,
+    pub paused_until: Duration,
+    pub without_master_until: Duration,
+    pub without_zookeeper_until: Duration,
+    /// These two belong to its process. They are here for ZooKeeper's pings and for the checks.
+    pub node: Option<String>,
+    pub lease: Option<Lease>,
+}
+
+pub struct World {
+    pub now: Duration,
+    pub has_election: bool,
+    /// Requests can be slow or lost.
+    pub has_faults: bool,
+    pub machines: [Machine; MACHINES],
+    pub zookeeper: ZooKeeper,
+    pub master: Master,
+    pub agents: [Agent; AGENTS],
+    pub replicas: Vec<Replica>,
+    /// How many replicas of one service fit on an agent.
+    pub slots: usize,
+    /// By the name of the service.
+    pub facts: BTreeMap<&'static str, Facts>,
+    /// The services that the last reload of a leader has refused.
+    pub refused: Option<Vec<String>>,
+    pub outcome: Outcome,
+    is_traced: bool,
+    random: SplitMix64,
+    last_serial: u64,
+}
+
+impl World {
+    pub fn new(seed: u64, is_traced: bool) -> Self {
+        let mut random = SplitMix64::seed_from_u64(seed);
+        Self {
+            now: Duration::ZERO,
+            has_election: !random.next_u64().is_multiple_of(3),
+            has_faults: true,
+            machines: Default::default(),
+            zookeeper: ZooKeeper::default(),
+            master: Master::default(),
+            agents: Default::default(),
+            replicas: Vec::new(),
+            slots: 1 + random.next_u64() as usize % 3,
+            facts: BTreeMap::new(),
+            refused: None,
+            outcome: Outcome::default(),
+            is_traced,
+            random,
+            last_serial: 0,
+        }
+    }
+
+    pub fn random(&mut self) -> u64 {
+        self.random.next_u64()
+    }
+
+    pub fn below(&mut self, limit: usize) -> usize {
+        self.random() as usize % limit
+    }
+
+    pub fn one_in(&mut self, count: usize) -> bool {
+        self.below(count) == 0
+    }
+
+    pub fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())]
+    }
+
+    /// A moment within the next `limit` seconds.
+    pub fn within(&mut self, limit: usize) -> Duration {
+        self.now + TICK * self.below(2 * limit + 1) as u32
+    }
+
+    pub fn serial(&mut self) -> u64 {
+        self.last_serial += 1;
+        self.last_serial
+    }
+
+    pub fn log(&mut self, line: fmt::Arguments<'_>) {
+        if self.is_traced {
+            let time = self.now.as_secs_f64();
+            writeln!(self.outcome.trace, "{time:7.1}  {line}").unwrap();
+        }
+    }
+
+    pub fn took(&mut self, path: Path) {
+        if self.outcome.paths.insert(path) {
+            self.log(format_args!("({path:?})"));
+        }
+    }
+
+    /// After this documented limit, the checks no longer apply.
+    pub fn has_reached_limit(&self) -> bool {
+        self.outcome.paths.contains(&Path::LimitOfForgottenReplicas)
+    }
+
+    /// The faults continue, so that the result also shows the consequences.
+    pub fn fail(&mut self, violation: String) {
+        if self.has_reached_limit() {
+            return;
+        }
+        self.log(format_args!("VIOLATION: {violation}"));
+        if !self.outcome.violations.contains(&violation) {
+            self.outcome.violations.push(violation);
+        }
+    }
+
+    /// Whether the machine's process may act: it holds the lease, or needs none.
+    pub fn leads(&self, machine: usize) -> bool {
+        let lease = self.machines[machine].lease;
+        !self.has_election || machine == TERMINAL || lease.is_some_and(|one| one.is_valid(self.now))
+    }
+}
