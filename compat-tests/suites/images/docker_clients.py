@@ -113,6 +113,20 @@ def test_a_failed_pull_with_fetched_settings_names_the_guard(site: LinuxAgent, r
     assert "--disabled_guards=docker_home" in site.reaches(task, "TASK_FAILED")["message"]
 
 
+@pytest.mark.parametrize("force_pull", [False, True])
+def test_an_image_that_looks_like_an_option_never_reaches_docker(force_pull: bool) -> None:
+    image = "--format=option:1"
+    flags = {"docker_kill_orphans": "false", "docker": dockerd.COMMAND}
+    with linux_agent(None, **flags, **DOCKER) as site:
+        task = site.launch("true", container(image=image, force_pull_image=force_pull))
+        message = site.reaches(task, "TASK_FAILED")["message"]
+        assert site.run("echo ran", container()) == "ran\n"
+
+    assert f"Invalid image '{image}': Docker would read a name that starts with '-'" in message
+    calls = [call for name in ("inspect", "pull", "create", "run") for call in dockerd.calls(name)]
+    assert calls and [call for call in calls if image in call] == []
+
+
 def test_neither_the_version_of_the_client_nor_container_config_is_needed(tmp_path: pathlib.Path) -> None:
     client = tmp_path / "docker"
     client.write_text(f"""#!/bin/bash

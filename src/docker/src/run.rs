@@ -52,6 +52,15 @@ pub(crate) fn is_restart_policy(parameter: &Parameter) -> bool {
     parameter.key == "restart" && parameter.value != "no"
 }
 
+/// Must pass before any command gets the image.
+pub fn check_image(image: &str) -> Result<(), String> {
+    if image.starts_with('-') {
+        let cause = "Docker would read a name that starts with '-' as an option";
+        return Err(format!("Invalid image '{image}': {cause}"));
+    }
+    Ok(())
+}
+
 impl Run<'_> {
     /// The arguments after `run`. The error is upstream's text.
     pub(crate) fn arguments(&self) -> Result<Vec<String>, String> {
@@ -77,9 +86,7 @@ impl Run<'_> {
         arguments.extend(parameters.map(|one| format!("--{}={}", one.key, one.value)));
         // After the parameters: a file that they name counts less than the command's variables.
         arguments.extend((!variables.file.is_empty()).then(|| "--env-file=/dev/stdin".to_owned()));
-        if docker.image.starts_with('-') {
-            return Err(format!("Invalid image '{}': Docker would read an option", docker.image));
-        }
+        check_image(&docker.image)?;
         arguments.push(docker.image.clone());
         arguments.extend(self.command_arguments()?);
         if docker.privileged() {

@@ -35,6 +35,7 @@ pub type Inspected = Result<Image, String>;
 pub async fn pull(settings: &Settings, work_dir: &Path, config: &ContainerConfig) -> Result<Inspected, String> {
     let _span = crate::container::timeline::during(crate::Phase::Pull);
     let Some(info) = docker_info(config) else { return Err("No docker info found in container info".to_owned()) };
+    docker::check_image(&info.image)?;
     if !info.force_pull_image()
         && let Ok(image) = find(settings, &info.image).await
     {
