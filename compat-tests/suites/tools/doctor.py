@@ -148,6 +148,26 @@ def test_a_crash_loop_is_counted_found_and_shown(single, daemons):
 
 
 @ours
+@pytest.mark.parametrize(
+    ("value", "shown"), [({}, 'serve ["-v"]'), ({"value": "web"}, 'serve ["web", "-v"]')]
+)
+def test_the_command_of_a_docker_task_has_its_entrypoint(single, agents, schedulers, value, shown):
+    master, mesos = single
+    agents(of=master)
+    scheduler = dev(schedulers, of=master).subscribe()
+    offers = scheduler.offers()
+    docker = {"image": "shop", "parameters": [{"key": "entrypoint", "value": "serve"}]}
+    definition = {
+        "command": {"shell": False, "arguments": ["-v"]} | value,
+        "container": {"type": "DOCKER", "docker": docker},
+    }
+    scheduler.launch(offers, [task("web", offers[0]) | definition])
+    route = f"/task-command?framework_id={scheduler.framework_id}&task_id=web"
+    assert eventually(lambda: http.get_json(master.address, route)["command"]) == shown
+    assert mesos.json("task show web --timeout 5s")["command"] == shown
+
+
+@ours
 def test_a_scheduler_keeps_offers_and_does_not_acknowledge(single, daemons, schedulers):
     master, mesos = single
     daemons(OurAgent(master.address)).start()

@@ -52,9 +52,24 @@ fn command_line(info: &TaskInfo) -> Option<String> {
     let command = info.command.as_ref()?;
     let mut line = command.value().to_owned();
     if !command.shell() {
-        line += &format!(" {:?}", command.arguments);
+        let mut arguments = Vec::from_iter(&command.arguments);
+        // Docker passes the command's value to the entrypoint too.
+        if let Some(program) = docker_entrypoint(info) {
+            arguments.splice(..0, &command.value);
+            line = program.to_owned();
+        }
+        line += &format!(" {arguments:?}");
     }
     Some(if line.chars().nth(LONGEST).is_some() { format!("{line:.LONGEST$}...") } else { line })
+}
+
+/// The program that a Docker task names in its parameters. As for Docker, the last one counts.
+fn docker_entrypoint(info: &TaskInfo) -> Option<&str> {
+    let container = info.container.as_ref()?;
+    let is_docker = container.r#type() == mesos::container_info::Type::Docker;
+    let docker = container.docker.as_ref().filter(|_| is_docker)?;
+    let parameter = docker.parameters.iter().rfind(|one| one.key == "entrypoint")?;
+    Some(parameter.value.as_str()).filter(|program| !program.is_empty())
 }
 
 impl Master {
