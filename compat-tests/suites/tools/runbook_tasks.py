@@ -6,12 +6,12 @@ import functools
 from http.server import HTTPServer, SimpleHTTPRequestHandler
 
 from formats.machine import GATEWAY
-from harness import http
+from harness import http, zookeeper
 from harness.long import long
 from harness.tasks import command_task
 from harness.waiting import eventually
 from suites.tools.support.runbook_frameworks import MASTER, MASTERS, create_volume, size
-from suites.tools.support.runbook_site import MARKS, shared_site, site  # noqa: F401
+from suites.tools.support.runbook_site import MARKS, ZK, shared_site, site  # noqa: F401
 
 pytestmark = [*MARKS, long]
 
@@ -155,6 +155,101 @@ def test_a_failed_update_is_rolled_back(site):
         run_service("third", "--update", "sleep 9000")
         site.wait("grep 'Taking over' third.log")
     site.wait("mesos service list | grep -E '^api +api +healthy +1/1'")
+
+
+SERVICES = "/etc/mesos-services/services"
+RELOAD = "systemctl reload mesos-services"
+JOURNAL = "journalctl -u mesos-services"
+
+
+def deploy(site, on, program="sleep", mem=64, more=""):
+    keys = f'user = "root"\ncpus = 0.1\nmem = {mem}\ncommand = ["{program}", "9000"]\n{more}'
+    site.write(f"{SERVICES}/shop.toml", f"[cart]\n{keys}", on)
+
+
+def start_unit(site, on, election, **definition):
+    site.run("install -d -m 750 -g mesos-services /etc/mesos-services", on)
+    site.write("/etc/mesos-services/config.toml", f'[master]\naddress = "{ZK}"', on)
+    site.write("/etc/mesos-services/election", election, on)
+    deploy(site, on, **definition)
+    site.undo.callback(site.attempt, "systemctl stop mesos-services", on)
+    site.run("systemctl start mesos-services", on)
+    site.wait("test -S /run/mesos-services/control", on)
+
+
+def running_cart(site):
+    site.wait("mesos service list | grep -E '^cart +cart +running +1/1'")
+    return site.run("mesos task list | grep -o '^cart[^ ]*'")
+
+
+def test_a_service_of_a_file_gets_room_and_is_rolled_back_with_reloads(site):
+    site.undo.callback(site.attempt, "mesos framework teardown cart --yes")
+    start_unit(site, "master2", "zk://zk1:2181/reloads", mem=65536)
+    site.run(RELOAD, "master2")
+    finding = site.wait_finding("services_unhealthy", "lacked mem")
+    assert "'mesos run --file' on master2" in finding["evidence"][0]
+    assert RELOAD in finding["remedy"]
+
+    with site.runbook("service-unhealthy", "A replica waits for an offer") as page:
+        assert "lacked mem" in page.type("mesos service show SERVICE", SERVICE="cart")
+        assert "too_small" in page.type("mesos explain offers SERVICE", SERVICE="cart")
+        deploy(site, "master2")
+        page.type(RELOAD, "master2")
+    replica = running_cart(site)
+
+    deploy(site, "master2", "false")
+    site.run(RELOAD, "master2")
+    finding = site.wait_finding("service_updates_stuck", "'mesos run --file' on master2")
+    assert RELOAD in finding["remedy"] and "--update" not in finding["remedy"]
+
+    with site.runbook(
+        "service-unhealthy", "An update of a service file has failed or stalled"
+    ) as page:
+        assert "Update failed" in page.type(JOURNAL, "master2")
+        deploy(site, "master2")
+        page.type(RELOAD, "master2")
+    assert running_cart(site) == replica
+
+
+def test_services_of_files_get_their_scheduler_back_after_each_outage(site):
+    def diagnose(page):
+        finding = site.wait_finding("frameworks_disconnected", "'mesos run --file', last seen on")
+        assert JOURNAL in finding["remedy"] and "framework ID" not in finding["remedy"]
+        return page.type(JOURNAL, "master3")
+
+    def await_scheduler():
+        assert running_cart(site) == replica
+
+    server = zookeeper.ZooKeeper(port=2182, more="clientPortAddress=0.0.0.0\n").start()
+    site.undo.callback(server.remove)
+    site.undo.callback(site.attempt, "mesos framework teardown cart --yes")
+    election, current = "zk://zk1:2182/shop", 'env = { RELEASE = "2" }'
+    start_unit(site, "master2", election, more=current)
+    site.run(RELOAD, "master2")
+    replica = running_cart(site)
+    start_unit(site, "master3", election)
+    site.run("systemctl stop mesos-services", "master2")
+
+    with site.runbook("scheduler-disconnected", "The leader has old service files") as page:
+        assert "is not the applied one" in diagnose(page)
+        deploy(site, "master3", more=current)
+        assert "update" not in page.type(f"mesos service diff {SERVICES}", "master3")
+        page.type(RELOAD, "master3")
+        await_scheduler()
+
+    deploy(site, "master3", more="replica = 2")
+    site.run("systemctl restart mesos-services", "master3")
+    with site.runbook("scheduler-disconnected", "A service file has a mistake") as page:
+        assert "shop.toml:6: unknown key" in diagnose(page)
+        deploy(site, "master3", more=current)
+        page.type(f"mesos service diff {SERVICES}", "master3")
+        await_scheduler()
+
+    server.stop()
+    with site.runbook("scheduler-disconnected", "The services' ZooKeeper is down") as page:
+        assert "Waiting for ZooKeeper" in diagnose(page)
+        server.start()
+        await_scheduler()
 
 
 def test_a_replica_with_a_volume_returns_with_its_drained_agent(site):

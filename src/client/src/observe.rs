@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use outcomes::runner::Runner;
 use outcomes::version::Versions;
 use outcomes::{Gap, Observation, Question, Quorum, declared};
 use proto::mesos::{self, v1};
@@ -158,6 +159,11 @@ impl ClusterState {
             declared_replicas: declared::framework_replicas(one.labels.iter().map(Label::pair)),
             declared_at: one.registered_time.max(one.reregistered_time),
             versions: Versions::read(one.labels.iter().map(Label::pair)),
+            runner: Runner::read(
+                one.labels.iter().map(Label::pair),
+                &one.hostname,
+                one.state == FrameworkState::Active,
+            ),
             subscribed_at: one.registered_time.max(one.reregistered_time),
             ..Default::default()
         });

@@ -23,6 +23,7 @@ mod overdue;
 pub(crate) mod probe;
 mod proxy;
 mod quiet;
+mod remedy;
 pub(crate) mod report;
 mod retired;
 mod rounds;

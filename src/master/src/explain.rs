@@ -2,10 +2,12 @@
 //!
 //! The causes come from [`master_core::explain`]. [`rights`] hides what the caller may not view, [`kinds`] has each group's
 //! summary and remedy, [`evidence`] what is said about one agent, and [`wanted`] the notes on the question.
+//! [`runner`] adapts the question and the remedies to a service of `mesos run`.
 
 mod evidence;
 mod kinds;
 mod rights;
+mod runner;
 mod wanted;
 
 use std::collections::BTreeMap;
@@ -14,6 +16,7 @@ use master_core::explain::{Cause, Explainer, Extract, Question};
 use master_core::ids::{AgentId, FrameworkId};
 use master_core::state::{Agent, Framework};
 use master_core::{Resources, State};
+use outcomes::runner::{Runner, Waiting};
 use serde::Serialize;
 
 use evidence::{Evidence, Witness};
@@ -32,7 +35,7 @@ pub struct Query {
     /// An ID or a host name.
     pub agent: Option<String>,
     pub role: Option<String>,
-    /// Empty for any offer.
+    /// Empty for any offer, or for what a waiting replica of `mesos run` asks for.
     pub resources: Resources,
 }
 
@@ -52,6 +55,9 @@ pub struct Report {
     framework_id: String,
     framework_name: String,
     resources: Option<String>,
+    /// What the scheduler of a service of `mesos run` reports.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    waiting: Option<Waiting>,
     groups: Vec<Group>,
     notes: Vec<String>,
 }
@@ -239,29 +245,46 @@ pub fn report(extract: Extract, query: &Query, rights: &Rights) -> Result<Report
         rights,
         framework,
     };
+
+    let runner = Runner::of(&framework.info, framework.connected() && framework.active);
+    let of_replica = runner.as_ref().and_then(runner::wanted);
+    let resources = match &of_replica {
+        Some(of_replica) if query.resources.is_empty() => of_replica,
+        _ => &query.resources,
+    };
+    let reworded = |mut group: Group| {
+        if let Some(runner) = &runner {
+            group.kind = runner::reworded(group.kind, runner);
+        }
+        group
+    };
+
     let mut report = Report {
         framework_id: framework.id.to_string(),
         framework_name: framework.info.name.clone(),
-        resources: (!query.resources.is_empty()).then(|| query.resources.to_string()),
+        resources: (!resources.is_empty()).then(|| resources.to_string()),
+        waiting: runner.as_ref().and_then(|runner| runner.waiting.clone()),
         groups: Vec::new(),
-        notes: wanted::notes(state, &query.resources, rights),
+        notes: wanted::notes(state, resources, rights),
     };
     if let Some(cause) = explainer.cause_for_all(framework) {
-        report.groups.push(group_for_all(&witness, None, &cause));
+        let group = group_for_all(&witness, None, &cause);
+        report.groups.push(reworded(group));
         return Ok(report);
     }
-    let kind_of = if query.resources.is_empty() {
+    let kind_of = if resources.is_empty() {
         Kind::without_size
     } else {
         Kind::of
     };
     let most = (MOST_PAIRS_OF_ROLE_AND_AGENT / hosts.len().max(1)).clamp(1, MOST_ROLES);
     for role in roles.iter().take(most) {
-        let question = explainer.ask(framework, role, &query.resources);
+        let question = explainer.ask(framework, role, resources);
         report.groups.extend(
             question
                 .iter()
-                .flat_map(|question| groups_of_role(&witness, question, role, &hosts, kind_of)),
+                .flat_map(|question| groups_of_role(&witness, question, role, &hosts, kind_of))
+                .map(reworded),
         );
     }
     if roles.len() > most {

@@ -27,6 +27,7 @@
 //! ```
 //!
 //! [`updates`] says how far the services of `mesos run` are in replacing their old [`version`]s.
+//! [`runner`] says where their scheduler runs, and why a replica waits.
 //!
 //! A rolling [`drain`] has stricter rules of its own, because it acts on the result.
 //!
@@ -63,6 +64,7 @@ mod quorum;
 mod recovery;
 mod replicas;
 pub mod runbooks;
+pub mod runner;
 mod schedulers;
 pub mod service;
 mod streak;

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use crate::runner::Runner;
 use crate::version::Versions;
 use crate::{Question, Task};
 
@@ -39,6 +40,8 @@ pub struct Framework<'a> {
     pub raised_at: BTreeMap<&'a str, f64>,
     /// Present for a service of `mesos run`.
     pub versions: Option<Versions>,
+    /// Likewise.
+    pub runner: Option<Runner>,
     /// Its latest subscription, or 0.
     pub subscribed_at: f64,
     /// Whether it has suppressed offers in all its roles.

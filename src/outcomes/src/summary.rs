@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::index::Index;
 use crate::replicas::{self, Replicas};
+use crate::runner::Runner;
 use crate::{Condition, Observation, Task, UpdateState, update};
 
 /// The tasks of one service, counted.
@@ -35,6 +36,8 @@ pub struct Service {
     pub recent_failures: usize,
     /// Present while a service of `mesos run` has a replica of an old version.
     pub update: Option<UpdateState>,
+    /// Present for a service of `mesos run`.
+    pub runner: Option<Runner>,
     /// What [`crate::assess`] finds wrong with it, and a stalled or failed update.
     pub problems: Vec<String>,
     /// When its latest task started, or 0.
@@ -98,6 +101,7 @@ fn summarize<'a>(index: &Index<'a>, service: &Replicas<'a>, mut problems: Vec<St
     let stuck = update.iter().filter(|update| update.is_stuck());
     problems.extend(stuck.map(ToString::to_string));
 
+    let framework = index.frameworks.get(service.framework);
     Service {
         name: service.name.to_owned(),
         framework_id: service.framework.to_owned(),
@@ -112,6 +116,7 @@ fn summarize<'a>(index: &Index<'a>, service: &Replicas<'a>, mut problems: Vec<St
         agents: agents.len(),
         recent_failures: failures.count(),
         update: update.map(|update| update.state),
+        runner: framework.and_then(|framework| framework.runner.clone()),
         problems,
         last_start: tasks.iter().map(|task| task.started).fold(0.0, f64::max),
         last_end: last_end(tasks),

@@ -7,7 +7,8 @@
 //!       └────────────► Failed ◄─────────────┘  the scheduler has recorded a failure
 //! ```
 //!
-//! In each state, a lost replica is replaced with the new version, which may not work.
+//! In each state, a lost replica can be replaced with the new version, which may not work. It gets
+//! its own only after a failure, from a `mesos run --file` that still knows that version.
 
 use proto::mesos::TaskState;
 use serde::Serialize;

@@ -67,12 +67,12 @@ pub fn process_of(info: &FrameworkInfo) -> Option<&str> {
     value_of(labels_in(info), PROCESS_LABEL)
 }
 
-fn labels_in(info: &FrameworkInfo) -> impl Iterator<Item = (&str, &str)> + Clone {
+pub(crate) fn labels_in(info: &FrameworkInfo) -> impl Iterator<Item = (&str, &str)> + Clone {
     let labels = info.labels.iter().flat_map(|list| &list.labels);
     labels.map(|label| (label.key.as_str(), label.value()))
 }
 
-fn value_of<'a>(
+pub(crate) fn value_of<'a>(
     mut labels: impl Iterator<Item = (&'a str, &'a str)>,
     wanted: &str,
 ) -> Option<&'a str> {

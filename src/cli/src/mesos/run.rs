@@ -20,6 +20,7 @@ mod coalesced;
 pub mod directory;
 mod group;
 mod job;
+mod labels;
 pub mod lists;
 mod reporting;
 mod service;

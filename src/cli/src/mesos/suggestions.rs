@@ -49,14 +49,16 @@ const HABITS: [(&str, &[&str], &str); 9] = [
     (
         "service",
         &["scale", "update"],
-        "if 'mesos run' started the service, stop that command and repeat it with another \
-         --replicas, or with --update and the new options",
+        "for a service of a file, edit the file and use 'mesos service reload'. If a command line \
+         of 'mesos run' started it, stop that command and repeat it with another --replicas, or \
+         with --update and the new options",
     ),
     ("service", &["logs"], "use 'mesos task logs --all SERVICE'"),
     (
         "service",
         &["stop", "rm", "delete"],
-        "if 'mesos run' started the service, use 'mesos framework teardown NAME'",
+        "if 'mesos run' started the service, use 'mesos framework teardown NAME'. Remove a \
+         service of a file from that file too",
     ),
 ];
 

@@ -4,6 +4,7 @@ use master_core::ids::MachineId;
 use master_core::state::{Framework, is_terminal};
 
 use super::evidence::Object;
+use super::remedy::Remedy;
 use super::report::Severity::{Critical, Warning};
 use super::report::{Report, span};
 use super::scene::{Scene, counted, named};
@@ -17,6 +18,13 @@ const RESUBSCRIPTION_SECONDS: f64 = 60.0;
 const ACTIVITY_SECONDS: u64 = 3600;
 /// A deadline is near from this many seconds before it.
 const NEAR_SECONDS: f64 = 900.0;
+
+const START_SCHEDULER: &str = "Start the scheduler with its stored framework ID, or restore its \
+    connection to the leader. With a new ID it cannot take over the tasks.";
+const REPAIR_GROUP: &str = "For a service of a file, read 'journalctl -u mesos-services' on each \
+    machine that runs the service files. Look for a mistake in a file, a leader with old files, or \
+    an outage of ZooKeeper. Bring the files up to date before you reload, because a reload applies \
+    the leader's files.";
 
 /// The end of a sentence about a framework that has not found a leader that was elected `away` seconds ago.
 fn unsubscribed(away: f64) -> Option<String> {
@@ -85,7 +93,7 @@ pub(super) fn frameworks(report: &mut Report, scene: &Scene<'_>, work: &Work<'_>
         if near { Critical } else { Warning },
         "Schedulers with running or recent tasks are disconnected or inactive.",
         found.into_iter().map(|(_, evidence)| evidence),
-        "Start the scheduler with its stored framework ID, or restore its connection to the leader. With a new ID it cannot take over the tasks.",
+        Remedy::ForFilesInstead(START_SCHEDULER, REPAIR_GROUP),
     );
 }
 

@@ -1,9 +1,10 @@
 //! One line of a finding, and the object that it is about.
 
 use master_core::state::{Agent, Framework, Task};
+use outcomes::runner::Runner;
 use serde::Serialize;
 
-use super::observation::read_definition;
+use super::observation::{read_definition, runner_of};
 use crate::views::viewer::Viewer;
 
 /// What the web UI links to.
@@ -27,6 +28,9 @@ pub(super) struct Object {
     framework_user: Option<String>,
     #[serde(skip)]
     task_user: Option<String>,
+    /// Present if the framework is a service of a file.
+    #[serde(skip)]
+    file_runner: Option<Box<Runner>>,
 }
 
 impl std::fmt::Display for Object {
@@ -47,6 +51,7 @@ impl Object {
             framework_name: None,
             framework_user: None,
             task_user: None,
+            file_runner: None,
         }
     }
 
@@ -55,7 +60,16 @@ impl Object {
     }
 
     pub(super) fn framework(framework: &Framework) -> Self {
-        Self::new("framework", &framework.id, &framework.info.name).of_user(&framework.info.user)
+        let object = Self::new("framework", &framework.id, &framework.info.name);
+        let runner = runner_of(framework).filter(|runner| runner.from_files);
+        Self {
+            file_runner: runner.map(Box::new),
+            ..object.of_user(&framework.info.user)
+        }
+    }
+
+    pub(super) fn file_runner(&self) -> Option<&Runner> {
+        self.file_runner.as_deref()
     }
 
     /// A service's framework, for a finding that no task shows.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use master_core::state::{Framework, Task};
 use master_core::{Fields, State};
 use outcomes::Observation;
+use outcomes::runner::Runner;
 use outcomes::version::Versions;
 use proto::mesos::TaskState;
 use proto::numbers::mesos::{label, labels, task, task_status as status};
@@ -130,6 +131,10 @@ fn raised_at(framework: &Framework) -> BTreeMap<&str, f64> {
     raised
         .map(|(service, time)| (service.as_str(), time.as_secs_f64()))
         .collect()
+}
+
+pub(super) fn runner_of(framework: &Framework) -> Option<Runner> {
+    Runner::of(&framework.info, framework.connected() && framework.active)
 }
 
 /// What the reader may see.

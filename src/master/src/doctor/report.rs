@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::evidence::Evidence;
 use super::history::Excerpt;
+use super::remedy::Remedy;
 use super::scene::{Scene, counted};
 use super::work::Work;
 use super::{
@@ -35,7 +36,7 @@ pub(super) struct Finding {
     pub(super) evidence: Vec<String>,
     /// The lines that are about an object, also those that `evidence` only counts.
     pub(super) objects: Vec<Evidence>,
-    remedy: &'static str,
+    remedy: String,
     /// The page of the manual that has the steps.
     runbook: String,
 }
@@ -104,11 +105,12 @@ impl Report {
         severity: Severity,
         summary: &'static str,
         evidence: impl IntoIterator<Item = impl Into<Evidence>>,
-        remedy: &'static str,
+        remedy: impl Into<Remedy>,
     ) {
         let mut lines = evidence.into_iter().fuse();
         let mut objects: Vec<Evidence> =
             lines.by_ref().take(MOST_OBJECTS).map(Into::into).collect();
+        let remedy = remedy.into().apply(&mut objects);
         let shown = objects.iter().take(MOST_EVIDENCE);
         let mut evidence: Vec<_> = shown.map(|line| line.text.clone()).collect();
         let count = objects.len() + lines.count();

@@ -8,6 +8,7 @@ use outcomes::{WINDOW_SECONDS, brief};
 
 use super::evidence::Object;
 use super::observation::last_update_time;
+use super::remedy::Remedy;
 use super::report::Severity::Warning;
 use super::report::{Report, span};
 use super::scene::{Scene, counted, named};
@@ -20,6 +21,15 @@ const SUBSCRIPTIONS: u32 = 5;
 const RECONNECTION: Duration = Duration::from_secs(60);
 /// The protocol's refusal of a completed framework.
 const REMOVED: &str = "Framework has been removed";
+
+const START_ANEW: &str =
+    "Start the scheduler without its old framework ID, and give it a longer failover timeout.";
+const RELOAD_FILES: &str =
+    "For a service of a file, start the unit mesos-services, and then reload it.";
+const FIND_RESTARTS: &str = "Look for restarts in the scheduler's log, a second instance with the \
+    same framework ID, or a proxy that closes its connection.";
+const READ_UNITS: &str = "For a service of a file, read 'journalctl -u mesos-services' on each \
+    machine that runs the service files.";
 
 /// Whether the attempts have lasted, and the next one is not long overdue.
 pub(super) fn persist(scene: &Scene<'_>, attempts: &Attempts) -> bool {
@@ -172,7 +182,7 @@ fn removed(report: &mut Report, scene: &Scene<'_>, connected: &HashMap<&str, &Fr
         Warning,
         "Schedulers did not return within their failover timeout, so their tasks were killed.",
         evidence,
-        "Start the scheduler without its old framework ID, and give it a longer failover timeout.",
+        Remedy::ForFilesInstead(START_ANEW, RELOAD_FILES),
     );
 }
 
@@ -193,6 +203,6 @@ fn flapping(report: &mut Report, scene: &Scene<'_>) {
         Warning,
         "Schedulers keep subscribing again, and lose their offers each time.",
         evidence,
-        "Look for restarts in the scheduler's log, a second instance with the same framework ID, or a proxy that closes its connection.",
+        Remedy::ForFilesAlso(FIND_RESTARTS, READ_UNITS),
     );
 }

@@ -7,13 +7,25 @@ use outcomes::{
 };
 
 use super::evidence::{Evidence, Object};
-use super::observation::observe;
+use super::observation::{observe, runner_of};
+use super::remedy::Remedy;
 use super::report::Severity::Warning;
 use super::report::{Report, span};
 use super::scene::Scene;
 
 /// The time for a replica to become healthy.
 const STARTUP_SECONDS: f64 = 600.0;
+
+const ROLL_BACK_COMMAND: &str = "For a service that runs from a command line, read the log of its \
+    'mesos run'. To roll back, stop that process and run the previous command with --update.";
+const ROLL_BACK_FILE: &str = "For a service of a file, read 'journalctl -u mesos-services' on the \
+    named machine. To roll back, restore the file on all machines, and run 'systemctl reload \
+    mesos-services' there. Do not stop the unit, because it schedules all services of the files.";
+const FIND_REPLICAS: &str = "Run 'mesos service show SERVICE' and 'mesos task show TASK'. If a \
+    replica is not launched, run 'mesos explain offers FRAMEWORK' and read the scheduler's log.";
+const CHANGE_FILE: &str = "For a service of a file, that log is 'journalctl -u mesos-services' on \
+    the named machine. To change such a service, edit its file on all machines, and run \
+    'systemctl reload mesos-services' there.";
 
 pub(super) struct Work<'a> {
     pub(super) scene: &'a Scene<'a>,
@@ -43,6 +55,13 @@ impl<'a> Work<'a> {
             .get(&id)
             .or(state.completed_frameworks.get(&id))
             .map(|one| &**one)
+    }
+
+    /// The end of a line about a service of `mesos run` whose scheduler reports a wait.
+    fn waiting(&self, framework_id: &str) -> String {
+        let runner = self.framework(framework_id).and_then(runner_of);
+        let waiting = runner.and_then(|runner| runner.waiting);
+        waiting.map_or_default(|waiting| format!("; {waiting}"))
     }
 
     fn failed(&self, cause: Cause) -> impl Iterator<Item = &Check> {
@@ -127,17 +146,17 @@ impl<'a> Work<'a> {
         let stuck = updates.iter().filter(|update| update.is_stuck());
         let evidence = stuck.filter_map(|update| {
             let framework = self.framework(&update.framework_id)?;
-            let text = format!("service {}: {update}", update.service);
+            let waiting = self.waiting(&update.framework_id);
+            let text = format!("service {}: {update}{waiting}", update.service);
             Some(Object::service(framework, update.service.clone()).with(text))
         });
         report.add(
             "service_updates_stuck",
             Warning,
-            "Updates of these services have failed or stalled. A lost replica is replaced with the \
-             new version, which may not work.",
+            "Updates of these services have failed or stalled. A lost replica can be replaced with \
+             the new version, which may not work.",
             evidence,
-            "Read the log of the service's 'mesos run'. To roll back, stop that process and run the \
-             previous command with --update.",
+            Remedy::ForFilesInstead(ROLL_BACK_COMMAND, ROLL_BACK_FILE),
         );
     }
 
@@ -180,18 +199,19 @@ impl<'a> Work<'a> {
             };
             let age = Some(self.scene.time() - check.since.filter(|since| *since > 0.0)?)
                 .filter(|age| *age >= limit)?;
-            Some(
-                self.object(check)?
-                    .with(format!("{check} (for {}{caveat})", span(age))),
-            )
+            let waiting = match &check.subject {
+                Subject::Service { framework_id, .. } => self.waiting(framework_id),
+                _ => String::new(),
+            };
+            let text = format!("{check} (for {}{caveat}){waiting}", span(age));
+            Some(self.object(check)?.with(text))
         });
         report.add(
             "services_unhealthy",
             Warning,
             "Replicas of these services are unhealthy or missing.",
             lasting,
-            "Run 'mesos service show SERVICE' and 'mesos task show TASK'. If a replica is not \
-             launched, run 'mesos explain offers FRAMEWORK' and read the scheduler's log.",
+            Remedy::ForFilesAlso(FIND_REPLICAS, CHANGE_FILE),
         );
     }
 }

@@ -5,11 +5,11 @@ use serde::Serialize;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) struct Kind {
-    reason: &'static str,
+    pub(super) reason: &'static str,
     pub(crate) summary: &'static str,
-    remedy: &'static str,
+    pub(super) remedy: &'static str,
     /// False if the framework has the offer, or is about to get it.
-    blocks: bool,
+    pub(super) blocks: bool,
 }
 
 const fn blocking(reason: &'static str, summary: &'static str, remedy: &'static str) -> Kind {

@@ -27,6 +27,13 @@ export function frameworkCounts({ labels = [] }) {
   return counts
 }
 
+// Why a replica of `mesos run` waits. This mirrors runner.rs: the labels outlast their scheduler.
+export function waitingOf({ labels = [], connected, active } = {}) {
+  const text = (name) => labels.find(({ key }) => key === `mesos.run-wait-${name}`)?.value
+  const [request, cause] = [text('request'), text('cause')]
+  return connected && active && request && cause ? { request, cause } : undefined
+}
+
 // The count that the live and ended tasks of one service declare, or undefined.
 export function serviceCount(tasks) {
   const live = tasks.filter(isLive)

@@ -15,6 +15,11 @@ function group({ role, summary, remedy, blocks, detail, agent_count: all, agents
     h('ul', {}, detail && h('li', {}, detail), agents.map(example), all > agents.length && h('li', {}, `and ${all - agents.length} more`)), remedy)
 }
 
+// What the scheduler of a service of `mesos run` reports.
+const waiting = ({ request, cause }) => h('div', { id: 'waiting', class: 'notice finding warning' },
+  h('strong', {}, `A replica waits for ${request}`),
+  h('ul', {}, h('li', {}, `Its scheduler reports: ${cause}`)))
+
 // The address holds both what is being typed and what was last asked.
 function form(asked) {
   const typed = () => query().get('explain.typed') ?? ''
@@ -34,6 +39,8 @@ export function explanation(framework) {
   const ask = () => master('explain-offers', { framework, resources })
   const { value: report, error } = want(JSON.stringify(['explain', framework, resources]), ask, PAUSE)
   if (error?.status === 404) return null
-  const body = report ? [report.notes.map((text) => note(text)), report.groups.map(group)] : note('Loading…')
-  return section('Offers', form(resources), error ? h('p', { class: 'bad' }, error.message) : body)
+  const body = !report ? note('Loading…') : [report.waiting && waiting(report.waiting),
+    report.notes.map((text) => note(text)), report.groups.map(group)]
+  return section('Offers', form(resources || report?.resources),
+    error ? h('p', { class: 'bad' }, error.message) : body)
 }

@@ -1,4 +1,4 @@
-//! A drain waits for updates, because a replacement would have the new version, which may not
+//! A drain waits for updates, because a replacement can have the new version, which may not
 //! work, and because the update kills replicas too.
 
 use super::rule::{Service, Verdict};
@@ -34,10 +34,14 @@ impl Scene<'_> {
     }
 
     fn update_obstacle(&self, service: Service<'_>, update: &Update) -> Obstacle {
-        let remedy = match update.state {
-            UpdateState::Updating => "",
-            UpdateState::Stalled => ". Its 'mesos run' says why",
-            UpdateState::Failed => ". Roll it back",
+        let framework = self.index.frameworks.get(update.framework_id.as_str());
+        let runner = framework.and_then(|framework| framework.runner.as_ref());
+        let remedy = match (update.state, runner) {
+            (UpdateState::Updating, _) => String::new(),
+            (UpdateState::Stalled, Some(runner)) => format!(". Read {}", runner.log()),
+            (UpdateState::Stalled, None) => ". Its 'mesos run' says why".to_owned(),
+            (UpdateState::Failed, Some(runner)) => format!(". Roll it back: {}", runner.rollback()),
+            (UpdateState::Failed, None) => ". Roll it back".to_owned(),
         };
         Obstacle::new(&self.index, service.key, format!("{update}{remedy}"))
     }

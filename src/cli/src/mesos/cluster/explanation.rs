@@ -21,7 +21,8 @@ pub struct Query {
     /// Only this role of the framework
     #[arg(long)]
     pub role: Option<String>,
-    /// What one agent must offer, such as 'cpus:4;mem:8192' [default: anything]
+    /// What one agent must offer, such as 'cpus:4;mem:8192' [default: anything, or the size of
+    /// a waiting replica of 'mesos run']
     #[arg(long)]
     pub resources: Option<String>,
 }
@@ -31,8 +32,16 @@ pub struct Report {
     pub framework_id: String,
     pub framework_name: String,
     pub resources: Option<String>,
+    pub waiting: Option<Waiting>,
     pub groups: Vec<Group>,
     pub notes: Vec<String>,
+}
+
+/// What the scheduler of a service of `mesos run` reports.
+#[derive(Deserialize)]
+pub struct Waiting {
+    pub request: String,
+    pub cause: String,
 }
 
 #[derive(Deserialize)]

@@ -39,6 +39,10 @@ impl Command {
             "Offers{wanted} to framework {}",
             name_and_id(&report.framework_name, &report.framework_id)
         ))?;
+        if let Some(waiting) = &report.waiting {
+            output::heading(&format!("A replica waits for {}", waiting.request))?;
+            output::say(&format!("  Its scheduler reports: {}", waiting.cause))?;
+        }
         for group in &report.groups {
             output::heading(&group.heading())?;
             group

@@ -1,6 +1,7 @@
 //! `mesos service`: tasks grouped as doctor, drains and the web UI group them.
 
 mod addresses;
+mod advice;
 mod diff;
 mod import;
 mod stored_image;
@@ -361,6 +362,9 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
         });
     }
 
+    let runner = summary.runner.as_ref();
+    let waiting = runner.and_then(|runner| runner.waiting.as_ref());
+    let of_files = runner.filter(|runner| runner.from_files);
     output::fields(&[
         ("Name", &summary.name),
         ("Named by", &service.named_by()),
@@ -368,6 +372,7 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
             "Framework",
             &name_and_id(&summary.framework_name, &summary.framework_id),
         ),
+        ("Scheduler", &of_files.map_or_default(ToString::to_string)),
         ("Kind", &service.kind()),
         ("State", &service.state_in_words()),
         (
@@ -385,6 +390,9 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
             &format!("{} in the last 10 minutes", summary.recent_failures),
         ),
         ("Problems", &summary.problems.join("; ")),
+        ("Asks for", &waiting.map_or("", |one| &one.request)),
+        ("Waiting", &waiting.map_or("", |one| &one.cause)),
+        ("Remedy", &advice::remedy(service).unwrap_or_default()),
     ])?;
     task::table(tasks).section("Tasks", BRIEF, cluster.format)?;
     task::table(ended_tasks).section("Ended tasks", BRIEF, cluster.format)

@@ -208,6 +208,7 @@ impl<'a> Service<'a> {
                 let healthy = session.scheduler.healthy_count();
                 service_log::show(&self.context.log, report, &self.core.template, healthy);
             }
+            session.publish_wait().await?;
         }
         Ok(End::TornDown)
     }

@@ -10,10 +10,12 @@ use mesos_sdk::v1::types::scheduler::{Call, call};
 use mesos_sdk::v1::types::{AgentId, Credential, Filters, FrameworkInfo, TaskId};
 use mesos_sdk::v1::{self, Client, Connecting, Error, Event, Events, Hooks, Socket, TlsTransport};
 use nix::unistd::{User, geteuid};
+use outcomes::runner::Waiting;
 use outcomes::version::FAILED_VERSION_LABEL;
 use tokio::time::{sleep, timeout};
 
 use super::group::Leadership;
+use super::labels;
 use super::reporting::progress::{Progress, QUIET_PERIOD};
 use super::reporting::service_log::Log;
 use super::shared_cluster::SharedCluster;
@@ -30,6 +32,8 @@ use service_core::template::Template;
 const TAKEN_OVER: &str = "Another process has taken over the framework";
 const TICK: Duration = Duration::from_millis(250);
 const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(5);
+/// After the master has refused to change the labels of a wait.
+const LABEL_RETRY: Duration = Duration::from_secs(30);
 const INVERSE_OFFER_REFUSAL_SECONDS: f64 = 3600.0;
 /// The master prefers frameworks without tasks. With a short refusal, a few services that fit
 /// nowhere would get every offer in turn. An agent is offered again once it has anything more.
@@ -121,6 +125,12 @@ pub struct Session {
     started: Instant,
     /// Since the last subscription.
     disconnections: u64,
+    /// Whether the last SUPPRESS or REVIVE was a REVIVE.
+    wants_offers: bool,
+    /// What the labels of `framework` say about a wait.
+    published: Option<Waiting>,
+    /// When the master last refused to change that.
+    refused_at: Option<Instant>,
 }
 
 impl Session {
@@ -165,6 +175,9 @@ impl Session {
             pending: VecDeque::new(),
             started: Instant::now(),
             disconnections: 0,
+            wants_offers: false,
+            published: None,
+            refused_at: None,
         })
     }
 
@@ -271,8 +284,14 @@ impl Session {
                     let task = identify(task);
                     client.kill(task.task_id, task.agent_id).await
                 }
-                Effect::Revive => client.revive(Vec::new()).await,
-                Effect::Suppress => client.suppress(Vec::new()).await,
+                Effect::Revive => {
+                    self.wants_offers = true;
+                    client.revive(Vec::new()).await
+                }
+                Effect::Suppress => {
+                    self.wants_offers = false;
+                    client.suppress(Vec::new()).await
+                }
             };
             match result {
                 // The SDK subscribes again after a lost call, and the scheduler then reconciles.
@@ -315,19 +334,7 @@ impl Session {
         }
         labels.push(failed);
 
-        let call = Call {
-            r#type: Some(call::Type::UpdateFramework.into()),
-            update_framework: Some(call::UpdateFramework {
-                framework_info: framework.clone(),
-                suppressed_roles: if wants_offers {
-                    Vec::new()
-                } else {
-                    framework.roles.clone()
-                },
-                offer_constraints: None,
-            }),
-            ..Call::default()
-        };
+        let call = labels::update_call(&framework, wants_offers);
         match self.client.call(call).await {
             Ok(()) => self.framework = framework,
             // The scheduler asks again after the next subscription.
@@ -337,6 +344,39 @@ impl Session {
                  so the next start will continue the update: {error}"
             )),
         }
+    }
+
+    /// Makes the framework's labels say why a replica waits, if that has changed. All effects must
+    /// have been executed, because the call repeats the last SUPPRESS or REVIVE.
+    pub async fn publish_wait(&mut self) -> Result<(), Failure> {
+        let waiting = self.progress.waiting();
+        let is_subscribed = !self.framework_id.is_empty() && self.disconnections == 0;
+        let is_paused = self.refused_at.is_some_and(|at| at.elapsed() < LABEL_RETRY);
+        if waiting == self.published || !is_subscribed || is_paused {
+            return Ok(());
+        }
+        if let Some(leadership) = &self.context.leadership {
+            leadership.check()?;
+        }
+
+        let framework = labels::with_waiting(&self.framework, waiting.as_ref());
+        let call = labels::update_call(&framework, self.wants_offers);
+        match self.client.call(call).await {
+            Ok(()) => {
+                (self.framework, self.published, self.refused_at) = (framework, waiting, None)
+            }
+            // The next subscription restores the labels that the master last accepted.
+            Err(Error::Disconnected(_)) => {}
+            Err(error) => {
+                if self.refused_at.replace(Instant::now()).is_none() {
+                    self.context.log.note(&format!(
+                        "Warning: the master did not record why a replica waits, \
+                         so other tools may show no cause or an old one: {error}"
+                    ));
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Removes the framework and kills its tasks. Returns whether the master accepted that.

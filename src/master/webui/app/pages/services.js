@@ -2,7 +2,7 @@
 import { isTrouble, stateBar, taskStates } from '../bars.js'
 import { agents, awaitedAgents, model } from '../cluster.js'
 import { frameworkColumn, frameworkLink, taskTable } from '../columns.js'
-import { frameworkCounts, isJob, serviceCount, taskCount } from '../declared.js'
+import { frameworkCounts, isJob, serviceCount, taskCount, waitingOf } from '../declared.js'
 import {
   findingColumn, findings, findingsAbout, findingsNote, isRestricted, updateOf,
 } from '../doctor.js'
@@ -210,11 +210,13 @@ export function service({ framework, service: name }) {
   const to = (text, state) => link(['frameworks', framework, 'services', name], text, carried('tasks', { ...choice, state }))
   const keys = new Set(findingKeys(group))
   const kind = tasks.length > 0 && tasks.every(isJob) ? 'Job' : 'Service'
+  const waiting = !group.ended && waitingOf(model().frameworks.get(framework))
   return { title: `${kind} ${group.name}`, body: [
     findingsAbout((object, finding) => (
       keys.has(ofFinding(object, finding)) && applies(group, finding))),
     facts([['Framework', [frameworkLink(framework), schedulerNote(group)]], ['Agents', link(['map'], group.agents.size, { 'map.service': name })],
       ['Ready', group.wanted >= 0 && [readyText(group), shortageNote(group), updateNote(group)]],
+      ['Asks for', waiting?.request], ['Waiting', waiting?.cause],
       ['Ended', when(group.ended)], ['Addresses', addresses(tasks)], ['Volumes', volumes(tasks)],
       ['States', counted.length > 0 && stateBar(tally(counted, taskStates()), to)]]),
     section('Tasks', taskTable(tasks, 'Framework', { folds: false })),

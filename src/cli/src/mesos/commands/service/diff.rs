@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use outcomes::runner::Runner;
 use outcomes::update::STABLE_SECONDS;
 use serde::Serialize;
 use service_core::Definition;
@@ -12,10 +13,10 @@ use service_core::group::plan::Comparison;
 use service_core::lists::{Framework, Lists, State, Task};
 use service_core::takeover::Refusal;
 
-use super::stored_image;
+use super::{advice, stored_image};
 use crate::mesos::cluster::Cluster;
 use crate::mesos::output::table::Table;
-use crate::mesos::output::{counted, note, time, watch};
+use crate::mesos::output::{counted, escaped, note, time, watch};
 use crate::mesos::run::{directory, lists};
 use crate::mesos::settings::options::Options;
 use crate::mesos::{Failure, Kind};
@@ -184,9 +185,11 @@ impl Diff {
         else {
             return Readiness::Waiting("no scheduler runs this definition".to_owned());
         };
+        let labels = framework.labels.iter().map(|one| (&*one.key, &*one.value));
+        let runner = Runner::read(labels, &framework.hostname, framework.connected);
         if versions.has_failed {
-            let cause = "its update has failed. The log of 'mesos run' says why";
-            return Readiness::Failed(cause.to_owned());
+            let advice = escaped(&advice::after_failure(runner.as_ref()));
+            return Readiness::Failed(format!("its update has failed{advice}"));
         }
 
         let active = framework.active_tasks();
@@ -203,9 +206,10 @@ impl Diff {
             return Readiness::Healthy(ready.iter().map(|task| task.id.clone()).collect());
         }
         Readiness::Waiting(format!(
-            "{}/{wanted} replicas ready, {} not",
+            "{}/{wanted} replicas ready, {} not{}",
             ready.len(),
-            others.len()
+            others.len(),
+            escaped(&advice::waiting(runner.as_ref()))
         ))
     }
 }

@@ -7,7 +7,7 @@ use outcomes::update::{STABLE_SECONDS, STALLED_SECONDS};
 use outcomes::version::PULL_LABEL;
 use outcomes::{Condition, Observation, UpdateState};
 
-use super::{Service, stored_image};
+use super::{Service, advice, stored_image};
 use crate::mesos::cluster::names::Prefix;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::output::{escaped, note};
@@ -241,13 +241,16 @@ fn progress(service: &Service) -> String {
 
 fn result(verdict: &Verdict, service: &Service) -> Result<(), Failure> {
     let name = escaped(&service.summary.name);
+    let runner = service.summary.runner.as_ref();
     match verdict {
         Verdict::Ready => Ok(()),
         Verdict::Failed => Err(Failure::new(format!(
-            "The update of {name} has failed. The log of its 'mesos run' says why"
+            "The update of {name} has failed{}",
+            escaped(&advice::after_failure(runner))
         ))),
         Verdict::Stalled | Verdict::Wait => Err(Kind::WaitExpired.because(format!(
-            "Service {name} is not ready, and has made no progress for {STALLED_SECONDS} s"
+            "Service {name} is not ready, and has made no progress for {STALLED_SECONDS} s{}",
+            escaped(&advice::waiting(runner))
         ))),
     }
 }

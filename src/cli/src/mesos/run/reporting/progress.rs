@@ -1,11 +1,14 @@
 //! Says on standard error why a task has not started. Its questions run beside the scheduler, and never delay it.
+//! It also keeps the present cause, which a service publishes in its labels.
 
+mod cause;
 mod volumes;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use mesos_sdk::v1::types::Offer;
+use outcomes::runner::Waiting;
 use resources::Resources;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -52,8 +55,10 @@ pub struct Progress {
     /// That of the launch which the wait is for.
     version: String,
     wait: watch::Sender<Option<Wait>>,
-    /// Has one task during a wait.
+    /// Has tasks only during a wait.
     reporter: JoinSet<()>,
+    /// Each wait has its own channel, so no cause outlasts its wait.
+    waiting: Option<watch::Receiver<Option<Waiting>>>,
 }
 
 impl Progress {
@@ -63,7 +68,19 @@ impl Progress {
             version: String::new(),
             wait: watch::Sender::new(None),
             reporter: JoinSet::new(),
+            waiting: None,
         }
+    }
+
+    /// Why no offer is used, once that has lasted for the quiet period.
+    pub fn waiting(&self) -> Option<Waiting> {
+        self.waiting.as_ref()?.borrow().clone()
+    }
+
+    fn begin_wait(&mut self) -> cause::Sender {
+        let (sender, receiver) = watch::channel(None);
+        self.waiting = Some(receiver);
+        sender
     }
 
     pub fn update(
@@ -80,13 +97,18 @@ impl Progress {
             (Some(Wait::Offer(_)), Some(Wait::Offer(_))) if is_same_version => {}
             (Some(Wait::Launch(before)), Some(Wait::Launch(task))) if before.id == task.id => {}
             (Some(Wait::Hosts(before)), Some(Wait::Hosts(hosts))) if before == hosts => {}
-            (_, None) => self.reporter = JoinSet::new(),
+            (_, None) => {
+                self.reporter = JoinSet::new();
+                self.waiting = None;
+            }
             (_, Some(Wait::Hosts(hosts))) => {
+                let (log, sender) = (self.log.clone(), self.begin_wait());
                 let reporting =
-                    volumes::report(self.log.clone(), cluster.clone(), template.clone(), hosts);
+                    volumes::report(log, sender, cluster.clone(), template.clone(), hosts);
                 self.reporter = JoinSet::from_iter([reporting]);
             }
             (_, Some(Wait::Launch(task))) => {
+                self.waiting = None;
                 self.reporter = JoinSet::from_iter([report_launch(
                     self.log.clone(),
                     cluster.clone(),
@@ -103,6 +125,10 @@ impl Progress {
                     self.wait.subscribe(),
                 );
                 self.reporter = JoinSet::from_iter([reporting]);
+
+                let (sender, wait) = (self.begin_wait(), self.wait.subscribe());
+                self.reporter
+                    .spawn(cause::follow_offers(sender, template.clone(), wait));
             }
         }
     }

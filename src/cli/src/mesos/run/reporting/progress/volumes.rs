@@ -2,28 +2,29 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::{Log, QUIET_PERIOD};
+use super::Log;
+use super::cause::{Sender, intervals, send};
 use crate::mesos::cluster::Cluster;
 use crate::mesos::cluster::reserved;
 use crate::mesos::model::{Agent, AgentState};
-use crate::mesos::output::escaped;
+use crate::mesos::output::{counted, escaped};
 use crate::mesos::run::refresh_leader;
 use service_core::template::Template;
 
-const LONGEST_INTERVAL: Duration = Duration::from_secs(30);
-
-/// Prints each host's cause, and again whenever it changes.
-pub async fn report(log: Log, mut cluster: Cluster, template: Arc<Template>, hosts: Vec<String>) {
+/// Prints each host's cause, and again whenever it changes. `sender` gets the first host's.
+pub async fn report(
+    log: Log,
+    sender: Sender,
+    mut cluster: Cluster,
+    template: Arc<Template>,
+    hosts: Vec<String>,
+) {
     let mut printed = BTreeMap::new();
-    let mut interval = QUIET_PERIOD;
-    loop {
+    for interval in intervals() {
         sleep(interval).await;
-        interval = (interval + QUIET_PERIOD).min(LONGEST_INTERVAL);
-
         refresh_leader(&mut cluster).await;
         let agents = cluster.agents().await;
         for host in &hosts {
@@ -34,6 +35,19 @@ pub async fn report(log: Log, mut cluster: Cluster, template: Arc<Template>, hos
             if printed.insert(host, cause.clone()).as_ref() != Some(&cause) {
                 log.note(&escaped(&format!("Waiting for {host}: {cause}")));
             }
+        }
+
+        if let [host, others @ ..] = &hosts[..] {
+            // A failure can quote this process's settings.
+            let cause = match &agents {
+                Ok(agents) => cause(&template, host, agents),
+                Err(_) => "the scheduler cannot list the agents".to_owned(),
+            };
+            let others = match others.len() {
+                0 => String::new(),
+                count => format!(" (also waiting for {})", counted(count, "other host")),
+            };
+            send(&sender, &template, &format!("on {host}, {cause}{others}"));
         }
     }
 }

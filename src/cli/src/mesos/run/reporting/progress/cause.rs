@@ -1,0 +1,75 @@
+//! Words why a replica waits for an offer, for readers who do not have this process's log.
+//!
+//! The master passes every change of a label to the agents. These texts therefore name neither the
+//! agent nor the amounts of an offer, which change all the time on a busy cluster.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use outcomes::brief;
+use outcomes::runner::Waiting;
+use proto::offered::take_scalars;
+use service_core::capacity::SCALARS;
+use service_core::scheduler::{SmallOffer, Wait};
+use service_core::template::Template;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use super::QUIET_PERIOD;
+
+/// Between two looks at a lasting wait.
+const LONGEST_INTERVAL: Duration = Duration::from_secs(30);
+
+pub type Sender = watch::Sender<Option<Waiting>>;
+
+/// The pauses before each look, which also limit how often the cause can change.
+pub fn intervals() -> impl Iterator<Item = Duration> {
+    let next = |last: &Duration| Some((*last + QUIET_PERIOD).min(LONGEST_INTERVAL));
+    std::iter::successors(Some(QUIET_PERIOD), next)
+}
+
+/// A template's text has no variable or secret.
+pub fn send(sender: &Sender, template: &Template, cause: &str) {
+    sender.send_replace(Some(Waiting {
+        request: brief(&template.to_string()),
+        resources: template.scalars(),
+        cause: brief(cause),
+    }));
+}
+
+pub async fn follow_offers(
+    sender: Sender,
+    template: Arc<Template>,
+    wait: watch::Receiver<Option<Wait>>,
+) {
+    for interval in intervals() {
+        sleep(interval).await;
+        let cause = match &*wait.borrow() {
+            Some(Wait::Offer(Some(small))) => shortage(&template, small),
+            _ if !template.definition.on.is_empty() => {
+                "no agent that matches 'on' has made an offer. Compare it with 'mesos agent show'"
+                    .to_owned()
+            }
+            _ => "no offer has arrived".to_owned(),
+        };
+        send(&sender, &template, &cause);
+    }
+}
+
+fn shortage(template: &Template, small: &SmallOffer) -> String {
+    let lacks = |wanted: &(&str, f64)| {
+        let mut offered = small.offer.resources.clone();
+        wanted.1 > 0.0 && take_scalars(&mut offered, &[*wanted]).is_none()
+    };
+    let wanted = std::iter::zip(SCALARS, template.definition.size());
+    let lacking: Vec<_> = wanted.filter(lacks).map(|(name, _)| name).collect();
+
+    let detail = match small.missing_port {
+        _ if !lacking.is_empty() => format!("lacked {}", lacking.join(" and ")),
+        Some(port) => format!(
+            "lacked port {port}, which is in use, or not among the ports in the agent's --resources"
+        ),
+        None => "lacked a free port".to_owned(),
+    };
+    format!("no offer fits. The last one {detail}")
+}
