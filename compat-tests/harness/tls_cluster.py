@@ -42,6 +42,8 @@ class TlsCluster(OwnCluster):
         secured.needs_open_cluster("the case has certificates of its own")
         self.daemons = daemons
         self.directory = directory
+        #: Further variables of the master, the agent or the executors.
+        self.overrides: dict[str, dict[str, str]] = {}
         for ca in ("old", "new", "third"):
             pki.issue(directory / ca, ca, pki.CA)
 
@@ -67,16 +69,19 @@ class TlsCluster(OwnCluster):
             (self.helpers / name).unlink(missing_ok=True)
             shutil.copy(programs / name, self.helpers)
 
+    def variables_of(self, owner: str) -> dict[str, str]:
+        return settings(self.directory / owner) | self.overrides.get(owner, {})
+
     def start(self, target: str = "ours", **flags: Any) -> None:
-        variables = settings(self.directory / "master")
+        variables = self.variables_of("master")
         master = self.daemons(OurMaster(MASTER_FLAGS, environment=variables)).start()
 
-        variables = settings(self.directory / "agent")
+        variables = self.variables_of("agent")
         if target == "upstream":
             variables |= with_openssl()
         usual: Json = {
             "launcher_dir": self.helpers,
-            "executor_environment_variables": json.dumps(settings(self.directory / "executor")),
+            "executor_environment_variables": json.dumps(self.variables_of("executor")),
         }
         flags = usual | flags
         super().__init__(self.daemons, target, master=master, environment=variables, **flags)

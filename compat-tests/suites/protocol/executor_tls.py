@@ -154,6 +154,28 @@ def test_a_task_fails_if_the_agent_refuses_its_executors_certificate(site):
     assert "certificate verify failed" in status["message"]
 
 
+@pytest.mark.timed
+@pytest.mark.ours_only("Apache Mesos has no TLS 1.3 with its OpenSSL")
+def test_a_task_fails_if_its_executor_refuses_the_agents_certificate_with_tls_1_3(site):
+    # The executor can register, because it accepts this certificate from a server.
+    only_server = pki.leaf() + "extendedKeyUsage=serverAuth\n"
+    pki.issue(site.directory / "agent/own", "localhost", only_server, ca=site.directory / "old")
+    tls_1_3 = {"LIBPROCESS_SSL_ENABLE_TLS_V1_3": "true"}
+    site.overrides = {
+        "master": {"LIBPROCESS_SSL_REQUIRE_CLIENT_CERT": "false"},
+        "agent": tls_1_3,
+        "executor": tls_1_3,
+    }
+    site.start(executor_registration_timeout="5secs")
+
+    site.batch.launch(["task"], "true")
+
+    [status] = site.batch.wait(["task"])
+    assert status["state"] == "TASK_FAILED"
+    assert "cannot connect to the executor" in status["message"]
+    assert "alert unsupported certificate" in status["message"]
+
+
 @pytest.mark.ours_only("1.11.0 waits for two seconds")
 def test_the_agent_waits_for_slow_handshakes_by_default(site):
     site.start()

@@ -24,6 +24,7 @@ use self::batch::Batch;
 use crate::link::{Receiver, SLOW_DIAL};
 use crate::node::{LinkMode, NodeInner};
 use crate::tag::Tag;
+use crate::tls::is_certificate_alert;
 use crate::upid::{Address, Upid};
 
 /// The name and sender of the message that tests a new connection. Recipients ignore unknown messages.
@@ -407,7 +408,7 @@ impl Outbound {
             tracing::warn!("dropped {} bytes of messages to {address}", dropped.bytes());
         }
         self.idle.notify_waiters();
-        match error.filter(|_| !dropped.has_written) {
+        match error.filter(|error| !dropped.has_written || is_certificate_alert(error)) {
             Some(error) => report_unreached(node, links, &error.to_string()),
             None => report_exits(node, links),
         }

@@ -12,7 +12,7 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
-use crate::tls::Session;
+use crate::tls::{Session, is_certificate_alert};
 
 /// Encrypted bytes that are read at once.
 const READ: usize = 32 << 10;
@@ -87,6 +87,24 @@ impl Stream {
         };
         try_send(&self.socket, session)?;
         encrypt_and_send(&self.socket, session, &[IoSlice::new(bytes)])
+    }
+
+    /// Returns the cause of a failed write, and may discard input. A peer that refuses our
+    /// certificate resets the connection behind its alert, which the kernel still has.
+    pub(crate) fn explain_write_error(&mut self, error: io::Error) -> io::Error {
+        let Some(session) = &mut self.session else {
+            return error;
+        };
+
+        // The runtime may not have noticed yet that the socket is readable.
+        let mut bytes = [0; 1024];
+        if let Ok(count) = rustix::io::read(&self.socket, &mut bytes) {
+            session.add_input(bytes.get(..count).unwrap_or_default());
+        }
+        match session.decrypt(&mut ReadBuf::new(&mut bytes)) {
+            Poll::Ready(Err(alert)) if is_certificate_alert(&alert) => alert,
+            _ => error,
+        }
     }
 
     /// Flushes without waiting. After an error other than `WouldBlock`, nothing is left to send.

@@ -43,6 +43,7 @@ use crate::{Address, Node, Pause, Stream};
 
 pub use config::{HostnameValidation, TlsConfig};
 pub use refusal::{Refusal, RefusalKind};
+pub(crate) use refusal::is_certificate_alert;
 pub(crate) use session::Session;
 
 /// What the first byte of a TLS connection is.

@@ -7,7 +7,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use libprocess::tls::{Tls, TlsConfig};
-use libprocess::{Address, Config, LinkMode, Node, Upid};
+use libprocess::{Address, Config, Event, LinkMode, Node, Outage, Upid};
 use openssl::asn1::Asn1Time;
 use openssl::ec::{EcGroup, EcKey};
 use openssl::hash::MessageDigest;
@@ -267,4 +267,37 @@ async fn queued_handshakes_are_reported_and_do_not_delay_established_connections
     assert_eq!(message(&mut of_master).await.name, "Incoming");
     assert!(!master.is_handshake_paused(called.address()));
     workers.shutdown_background();
+}
+
+#[tokio::test]
+async fn an_executor_that_refuses_the_certificate_is_unreached_with_tls_1_3_too() {
+    let (own, other) = (Identity::new(), Identity::new());
+    let only_tls_1_3 = |mut config: Config| {
+        (config.tls.enable_tls_v1_2, config.tls.enable_tls_v1_3) = (false, true);
+        config
+    };
+    let mut strict = only_tls_1_3(other.config());
+    strict.tls.require_client_cert = true;
+    strict.tls.ca_file = strict.tls.cert_file.clone();
+    let refusing = Node::bind(strict).await.unwrap();
+    let executor = Upid::new("executor(1)", refusing.address());
+    let agent = Node::bind(only_tls_1_3(own.config())).await.unwrap();
+    let mut mailbox = agent.spawn_process("agent").unwrap();
+    agent.watch_executors("agent");
+
+    // The long message is still being written when the connection is reset.
+    for length in [0, 8 << 20] {
+        agent.link("agent", &executor, LinkMode::Reuse);
+        agent.send("agent", &executor, "registered", body(length));
+
+        match soon(mailbox.recv()).await {
+            Some(Event::Executor(upid, Outage::Unreached(reason))) => {
+                assert!(
+                    upid == executor && reason.contains("unknown ca"),
+                    "{reason}"
+                );
+            }
+            other => panic!("{length} bytes: {other:?}"),
+        }
+    }
 }

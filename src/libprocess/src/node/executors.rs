@@ -12,8 +12,8 @@ use crate::upid::Upid;
 pub enum Outage {
     /// The newest connection from the executor has ended. All its messages came before this.
     Closed,
-    /// The link to the executor has ended for this reason before anything was written to it. This
-    /// replaces [`Event::Exited`].
+    /// The link to the executor has ended for this reason before anything was written to it, or
+    /// because the executor refused our certificate. This replaces [`Event::Exited`].
     Unreached(String),
 }
 
@@ -36,7 +36,7 @@ impl NodeInner {
         }
     }
 
-    /// Tells `linker` that its link has ended before anything was written to it.
+    /// Tells `linker` that its link has ended before it could deliver anything.
     pub(crate) fn report_unreached(&self, linker: String, process: Upid, reason: &str) {
         if self.executor_watcher.get() == Some(&linker) && is_executor(&process.id) {
             let outage = Outage::Unreached(reason.to_owned());

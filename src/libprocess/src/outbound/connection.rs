@@ -376,7 +376,8 @@ impl Connection {
     fn poll_transfer(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         self.replaced.poll(cx)?;
         let written = if self.is_writing() {
-            self.poll_write(cx)?
+            self.poll_write(cx)
+                .map_err(|error| self.stream.explain_write_error(error))?
         } else {
             Poll::Pending
         };

@@ -18,6 +18,19 @@ const INVALID_PURPOSE: i32 = 26;
 const OTHER_NAME_OR_ADDRESS: [i32; 2] = [62, 64];
 const WEAK_KEY_OR_DIGEST: [i32; 3] = [66, 67, 68];
 
+/// The alerts `bad_certificate` to `certificate_unknown`, `unknown_ca`, `decrypt_error` and
+/// `certificate_required`. OpenSSL's reason for a received alert is its number plus 1000.
+const CERTIFICATE_ALERTS: [i32; 8] = [1042, 1043, 1044, 1045, 1046, 1048, 1051, 1116];
+
+/// Whether a read failed because the peer refused our certificate, and so has read nothing. With
+/// TLS 1.3, a client learns that only after its own handshake.
+pub(crate) fn is_certificate_alert(error: &io::Error) -> bool {
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
+    let stack = cause.and_then(openssl::ssl::Error::ssl_error);
+    let mut errors = stack.into_iter().flat_map(ErrorStack::errors);
+    errors.any(|error| CERTIFICATE_ALERTS.contains(&error.reason_code()))
+}
+
 /// What was wrong in a handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RefusalKind {
