@@ -277,10 +277,11 @@ impl Service {
 }
 
 /// Whether a new framework must give way to `other`. Of two simultaneous starts, the later one
-/// always sees the earlier.
+/// always sees the earlier. Even an empty leftover counts, because another process may be about to
+/// take it over.
 fn precedes(other: &Framework, own_id: &str) -> bool {
     let is_earlier = (other.id.len(), &*other.id) < (own_id.len(), own_id);
-    other.id != own_id && (!other.tasks.is_empty() || other.connected && is_earlier)
+    other.id != own_id && (!other.tasks.is_empty() || is_earlier)
 }
 
 fn inherit(listed: &lists::Task, lists: &Lists) -> Task {

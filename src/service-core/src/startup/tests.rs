@@ -214,6 +214,17 @@ fn a_new_framework_gives_way_while_an_agent_has_not_reregistered() {
 }
 
 #[test]
+fn a_new_framework_gives_way_to_an_earlier_empty_one() {
+    let definition = database("node1");
+    let mut listed = [framework(&definition), framework(&definition)];
+    listed[1]["id"] = json!("2");
+    assert_eq!(
+        alone(&definition).claim(&lists(&listed, ""), "2"),
+        Claim::Lost
+    );
+}
+
+#[test]
 fn only_another_connected_process_is_a_successor() {
     let cases = [
         ("1", true, "other", true),

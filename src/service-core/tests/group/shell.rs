@@ -10,6 +10,7 @@ mod service;
 mod session;
 mod supervisor;
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use service_core::Definition;
@@ -23,6 +24,7 @@ use self::member::Records;
 use self::service::Service;
 use self::supervisor::{Files, Supervisor};
 use crate::world::{TICK, seconds};
+use crate::zookeeper::Hashes;
 
 type Failure = String;
 
@@ -40,7 +42,8 @@ pub async fn run_group(host: Host) {
         return Supervisor::new(id, records).lead(&mut files).await;
     }
     loop {
-        race(host.campaign(), stand_by(&host, &mut files)).await;
+        let hashes = RefCell::new(files.hashes());
+        race(host.campaign(&hashes), stand_by(&host, &mut files, &hashes)).await;
         host.log(format_args!("Elected as the leader"));
 
         let term = async {
@@ -57,12 +60,13 @@ pub async fn run_group(host: Host) {
 }
 
 /// A reload stays pending until another process is known to lead.
-async fn stand_by(host: &Host, files: &mut Files) {
+async fn stand_by(host: &Host, files: &mut Files, hashes: &RefCell<Hashes>) {
     loop {
         host.sleep(TICK).await;
         if host.is_standby.get() && host.take_reload_request() {
             host.log(format_args!("This standby has read the files"));
             files.replace(&host.read_files());
+            hashes.replace(files.hashes());
         }
     }
 }

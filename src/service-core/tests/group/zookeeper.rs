@@ -1,13 +1,17 @@
 //! The group's nodes in ZooKeeper. Each member's node stands for its session.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use service_core::group::handover::{self, Standby};
 use service_core::group::lease::{Position, position};
 
 use crate::world::{World, seconds};
 
 pub const SESSION_TIMEOUT: Duration = seconds(10);
+
+/// Those of the definitions of one process.
+pub type Hashes = BTreeSet<String>;
 
 #[derive(Default)]
 pub struct ZooKeeper {
@@ -18,8 +22,8 @@ pub struct ZooKeeper {
 
 pub struct Node {
     last_heard: Duration,
-    /// Its standby says that it reaches a master.
-    pub is_ready: bool,
+    /// Set while its standby says that it reaches a master.
+    pub hashes: Option<Hashes>,
 }
 
 impl World {
@@ -45,7 +49,7 @@ impl World {
         let name = format!("{machine}-{:010}", self.serial());
         let node = Node {
             last_heard: self.now,
-            is_ready: false,
+            hashes: None,
         };
         self.zookeeper.members.insert(name.clone(), node);
         self.machines[machine].node = Some(name);
@@ -63,10 +67,24 @@ impl World {
         position(&members, own.unwrap_or_default())
     }
 
-    pub fn has_ready_standby(&self, leader: usize) -> bool {
+    pub fn has_successor(&self, leader: usize) -> bool {
         let own = self.machines[leader].node.as_ref();
-        let mut members = self.zookeeper.members.iter();
-        members.any(|(name, node)| node.is_ready && Some(name) != own)
+        let others = self
+            .zookeeper
+            .members
+            .iter()
+            .filter(|(name, _)| Some(*name) != own);
+        let standbys = others.filter_map(|(name, node)| {
+            Some(Standby {
+                member: name.clone(),
+                hashes: node.hashes.clone()?,
+            })
+        });
+        let records = self.zookeeper.records.values();
+        let records: Vec<_> = records
+            .map(|json| serde_json::from_str(json).unwrap())
+            .collect();
+        handover::has_successor(&standbys.collect::<Vec<_>>(), &records)
     }
 
     /// If ZooKeeper does not hear of it, the node stays until the session expires.

@@ -212,7 +212,7 @@ pub mod tests {
             .split(' ')
             .map(OsString::from)
             .collect();
-        let command = Arguments::augment_args(clap::Command::new("run"));
+        let command = Arguments::augment_args(clap::Command::default());
         let arguments = Arguments::from_arg_matches(&command.get_matches_from(&words));
         arguments.unwrap().definition(&words).unwrap()
     }

@@ -1,5 +1,6 @@
 //! Mirrors `group/election.rs`: the campaign, the lease, and the handover.
 
+use std::cell::RefCell;
 use std::time::Duration;
 
 use service_core::group::handover::{Contact, Handover, PROBE_INTERVAL};
@@ -7,18 +8,18 @@ use service_core::group::lease::{Lease, Position};
 
 use super::host::{Host, race};
 use crate::world::{Path, TICK, World, seconds};
-use crate::zookeeper::SESSION_TIMEOUT;
+use crate::zookeeper::{Hashes, SESSION_TIMEOUT};
 
 const POLL_INTERVAL: Duration = seconds(1);
 
 impl Host {
     /// Returns when this process leads.
-    pub(super) async fn campaign(&self) {
+    pub(super) async fn campaign(&self, hashes: &RefCell<Hashes>) {
         loop {
             self.is_standby.set(false);
             let has_joined = self.ask_zookeeper(|world| world.join(self.machine)).await;
             if has_joined.is_some()
-                && let Some(sent) = race(self.await_turn(), self.advertise()).await
+                && let Some(sent) = race(self.await_turn(), self.advertise(hashes)).await
             {
                 self.world().machines[self.machine].lease = Some(Lease::new(sent, SESSION_TIMEOUT));
                 return;
@@ -45,18 +46,19 @@ impl Host {
         }
     }
 
-    async fn advertise<T>(&self) -> T {
+    async fn advertise<T>(&self, hashes: &RefCell<Hashes>) -> T {
         loop {
             let is_ready = self.is_reachable().await;
-            self.write_node(is_ready).await;
+            let content = is_ready.then(|| hashes.borrow().clone());
+            self.write_node(content).await;
             self.sleep(PROBE_INTERVAL).await;
         }
     }
 
-    async fn write_node(&self, is_ready: bool) -> bool {
+    async fn write_node(&self, content: Option<Hashes>) -> bool {
         let write = |world: &mut World| {
             let node = world.node_of(self.machine);
-            node.map(|node| node.is_ready = is_ready)
+            node.map(|node| node.hashes = content.clone())
         };
         self.ask_zookeeper(write).await.flatten().is_some()
     }
@@ -93,7 +95,7 @@ impl Host {
         let mut handover = Handover::default();
         loop {
             self.sleep(PROBE_INTERVAL).await;
-            let look = |world: &mut World| world.has_ready_standby(self.machine);
+            let look = |world: &mut World| world.has_successor(self.machine);
             let contact = if self.is_reachable().await {
                 Contact::Own
             } else if self.ask_zookeeper(look).await == Some(true) {
@@ -111,7 +113,7 @@ impl Host {
     pub(super) async fn permits_subscription(&self) -> bool {
         let has_node = self.world().machines[self.machine].node.is_some();
         self.check_leadership().is_ok()
-            && (!has_node || self.write_node(false).await)
+            && (!has_node || self.write_node(None).await)
             && self.check_leadership().is_ok()
     }
 }

@@ -18,6 +18,7 @@ use super::Failure;
 use super::host::{Host, Job, race};
 use super::member::{Group, Member, Records};
 use crate::world::{Path, TICK, World, seconds};
+use crate::zookeeper::Hashes;
 
 const RELOAD_TIMEOUT: Duration = seconds(30);
 
@@ -28,6 +29,10 @@ pub struct Files {
 }
 
 impl Files {
+    pub fn hashes(&self) -> Hashes {
+        self.current.values().map(|one| one.hash()).collect()
+    }
+
     pub fn replace(&mut self, definitions: &Definitions) {
         self.history.add(definitions);
         self.current = definitions.clone();
