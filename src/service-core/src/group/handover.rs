@@ -32,11 +32,13 @@ pub struct Standby {
     pub hashes: BTreeSet<String>,
 }
 
-/// Whether the first of these standbys could run every service. Those before it in the election
-/// reach no master, and make way for it in turn.
-pub fn has_successor(standbys: &[Standby], records: &[Record]) -> bool {
+/// Whether the first of these standbys could run every service that the leader can, whose hashes
+/// are `own`. Those before it in the election reach no master, and make way for it in turn.
+pub fn has_successor(standbys: &[Standby], records: &[Record], own: &BTreeSet<String>) -> bool {
     let first = standbys.iter().min_by_key(|one| lease::number(&one.member));
-    let mut running = records.iter().filter(|one| one.state == State::Running);
+    let mut running = records
+        .iter()
+        .filter(|one| one.state == State::Running && own.contains(&one.definition));
     first.is_some_and(|first| running.all(|record| first.hashes.contains(&record.definition)))
 }
 
@@ -75,19 +77,15 @@ mod tests {
             member: member.to_owned(),
             hashes: [hash.to_owned()].into(),
         };
-        let records = [Record {
-            definition: "new".to_owned(),
+        let records = ["new", "in nobody's files"].map(|hash| Record {
+            definition: hash.to_owned(),
             ..Record::default()
-        }];
-        assert!(has_successor(
-            &[standby("a-2", "old"), standby("b-1", "new")],
-            &records
-        ));
-        assert!(!has_successor(
-            &[standby("a-2", "new"), standby("b-1", "old")],
-            &records
-        ));
-        assert!(!has_successor(&[], &records));
+        });
+        let own = ["new".to_owned()].into();
+        let succeeds = |standbys: &[Standby]| has_successor(standbys, &records, &own);
+        assert!(succeeds(&[standby("a-2", "old"), standby("b-1", "new")]));
+        assert!(!succeeds(&[standby("a-2", "new"), standby("b-1", "old")]));
+        assert!(!succeeds(&[]));
     }
 
     #[test]

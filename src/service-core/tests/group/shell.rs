@@ -10,7 +10,6 @@ mod service;
 mod session;
 mod supervisor;
 
-use std::cell::RefCell;
 use std::sync::Arc;
 
 use service_core::Definition;
@@ -24,7 +23,6 @@ use self::member::Records;
 use self::service::Service;
 use self::supervisor::{Files, Supervisor};
 use crate::world::{TICK, seconds};
-use crate::zookeeper::Hashes;
 
 type Failure = String;
 
@@ -42,8 +40,8 @@ pub async fn run_group(host: Host) {
         return Supervisor::new(id, records).lead(&mut files).await;
     }
     loop {
-        let hashes = RefCell::new(files.hashes());
-        race(host.campaign(&hashes), stand_by(&host, &mut files, &hashes)).await;
+        let hashes = files.hashes.clone();
+        race(host.campaign(&hashes), stand_by(&host, &mut files)).await;
         host.log(format_args!("Elected as the leader"));
 
         let term = async {
@@ -52,7 +50,7 @@ pub async fn run_group(host: Host) {
                 supervisor.lead(&mut files).await;
             }
         };
-        race(host.keep_lease(), race(host.make_way(), term)).await;
+        race(host.keep_lease(), race(host.make_way(&hashes), term)).await;
 
         host.log(format_args!("No longer the leader"));
         host.world().resign(host.machine);
@@ -60,13 +58,12 @@ pub async fn run_group(host: Host) {
 }
 
 /// A reload stays pending until another process is known to lead.
-async fn stand_by(host: &Host, files: &mut Files, hashes: &RefCell<Hashes>) {
+async fn stand_by(host: &Host, files: &mut Files) {
     loop {
         host.sleep(TICK).await;
         if host.is_standby.get() && host.take_reload_request() {
             host.log(format_args!("This standby has read the files"));
             files.replace(&host.read_files());
-            hashes.replace(files.hashes());
         }
     }
 }

@@ -67,7 +67,7 @@ impl World {
         position(&members, own.unwrap_or_default())
     }
 
-    pub fn has_successor(&self, leader: usize) -> bool {
+    pub fn has_successor(&self, leader: usize, hashes: &Hashes) -> bool {
         let own = self.machines[leader].node.as_ref();
         let others = self
             .zookeeper
@@ -84,7 +84,7 @@ impl World {
         let records: Vec<_> = records
             .map(|json| serde_json::from_str(json).unwrap())
             .collect();
-        handover::has_successor(&standbys.collect::<Vec<_>>(), &records)
+        handover::has_successor(&standbys.collect::<Vec<_>>(), &records, hashes)
     }
 
     /// If ZooKeeper does not hear of it, the node stays until the session expires.

@@ -122,7 +122,7 @@ impl Process<'_> {
             let candidate = Candidate {
                 cluster: &cluster,
                 standing_by: watch::Sender::new(false),
-                hashes: self.files.hashes().into(),
+                hashes: self.files.hashes.clone(),
             };
             let leadership = tokio::select! {
                 elected = election::campaign(url, &candidate) => Arc::new(elected?),
@@ -134,7 +134,7 @@ impl Process<'_> {
             let cause = tokio::select! {
                 biased;
                 cause = leadership.keep() => cause,
-                end = self.hold_office(url, &cluster, &leadership) => match end {
+                end = self.hold_office(url, &candidate, &leadership) => match end {
                     Ok(cause) => cause,
                     Err(failure) if leadership.is_valid() => return Err(failure),
                     Err(failure) => failure.to_string(),
@@ -153,18 +153,22 @@ impl Process<'_> {
     async fn hold_office(
         &mut self,
         url: &Url,
-        cluster: &Rc<SharedCluster>,
+        candidate: &Candidate<'_>,
         leadership: &Arc<Leadership>,
     ) -> Result<String, Failure> {
         let records = Rc::new(Records::in_zookeeper(leadership.clone()).await?);
-        let supervisor = Supervisor::new(cluster.clone(), url.node().to_owned(), records.clone());
+        let supervisor = Supervisor::new(
+            candidate.cluster.clone(),
+            url.node().to_owned(),
+            records.clone(),
+        );
         let closing = async {
             leadership.close_nodes(url).await;
             std::future::pending().await
         };
         tokio::select! {
             Err(failure) = self.lead(supervisor) => Err(failure),
-            cause = leadership.make_way(cluster, &records) => Ok(cause),
+            cause = leadership.make_way(candidate, &records) => Ok(cause),
             never = closing => never,
         }
     }
@@ -178,6 +182,7 @@ impl Process<'_> {
                 Ok(read) => supervisor.reload(read, &mut self.files).await,
                 Err(failure) => Err(failure.and("Nothing was applied")),
             };
+            self.files.update_hashes();
             request.answer(result).await;
         }
     }
@@ -193,7 +198,6 @@ impl Process<'_> {
                 false => Err(Kind::Unreachable.because("ZooKeeper does not respond")),
             };
 
-            candidate.hashes.replace(self.files.hashes());
             let result = result.map_err(|failure| failure.and("Nothing was applied"));
             self.reloads.take().answer(result).await;
         }

@@ -352,7 +352,10 @@ impl Session {
         let waiting = self.progress.waiting();
         let is_subscribed = !self.framework_id.is_empty() && self.disconnections == 0;
         let is_paused = self.refused_at.is_some_and(|at| at.elapsed() < LABEL_RETRY);
-        if waiting == self.published || !is_subscribed || is_paused {
+        // The master sends each change to all agents, so a failover or a launch that only
+        // interrupts a wait does not clear its cause.
+        let is_interrupted = waiting.is_none() && self.wants_offers;
+        if waiting == self.published || is_interrupted || !is_subscribed || is_paused {
             return Ok(());
         }
         if let Some(leadership) = &self.context.leadership {

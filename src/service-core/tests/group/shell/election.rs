@@ -91,11 +91,11 @@ impl Host {
     }
 
     /// Returns once a standby would serve the services better.
-    pub(super) async fn make_way(&self) {
+    pub(super) async fn make_way(&self, hashes: &RefCell<Hashes>) {
         let mut handover = Handover::default();
         loop {
             self.sleep(PROBE_INTERVAL).await;
-            let look = |world: &mut World| world.has_successor(self.machine);
+            let look = |world: &mut World| world.has_successor(self.machine, &hashes.borrow());
             let contact = if self.is_reachable().await {
                 Contact::Own
             } else if self.ask_zookeeper(look).await == Some(true) {

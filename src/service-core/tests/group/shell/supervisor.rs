@@ -26,16 +26,19 @@ const RELOAD_TIMEOUT: Duration = seconds(30);
 pub struct Files {
     pub current: Definitions,
     history: History,
+    pub hashes: Rc<RefCell<Hashes>>,
 }
 
 impl Files {
-    pub fn hashes(&self) -> Hashes {
-        self.current.values().map(|one| one.hash()).collect()
+    fn update_hashes(&self) {
+        self.hashes
+            .replace(self.current.values().map(|one| one.hash()).collect());
     }
 
     pub fn replace(&mut self, definitions: &Definitions) {
         self.history.add(definitions);
         self.current = definitions.clone();
+        self.update_hashes();
     }
 }
 
@@ -132,6 +135,7 @@ impl Supervisor {
         let result = self.group.records.set(name, &record, note).await;
         if result.is_ok() {
             files.current.insert(name.clone(), definition.clone());
+            files.update_hashes();
         }
         self.spawn(name, files);
         result

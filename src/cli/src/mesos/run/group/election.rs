@@ -6,6 +6,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -29,13 +30,13 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const RESIGN_TIMEOUT: Duration = Duration::from_secs(2);
 pub const ANY_VERSION: i32 = -1;
 
-/// What a process shows to others while it waits for its turn.
+/// What the election knows of this process.
 pub struct Candidate<'a> {
-    pub cluster: &'a SharedCluster,
+    pub cluster: &'a Rc<SharedCluster>,
     /// Whether another process is known to lead.
     pub standing_by: watch::Sender<bool>,
     /// Those of its definitions.
-    pub hashes: RefCell<BTreeSet<String>>,
+    pub hashes: Rc<RefCell<BTreeSet<String>>>,
 }
 
 /// This process's node among the members.
@@ -106,6 +107,11 @@ async fn within<T>(
 pub fn refusal(path: &str, error: &Error) -> Refusal {
     if error.passes() || *error == Error::NoNode {
         Refusal::Passing(error.to_string())
+    } else if *error == Error::NoAuth {
+        Refusal::Final(format!(
+            "ZooKeeper refuses '{path}': {error}. The node belongs to another login. \
+             If you cannot use that one, give all processes of the group a new path"
+        ))
     } else {
         Refusal::Final(format!("ZooKeeper refuses '{path}': {error}"))
     }
@@ -236,14 +242,14 @@ impl Leadership {
     }
 
     /// Returns, with the cause, once a standby would serve the services better.
-    pub async fn make_way(&self, cluster: &SharedCluster, records: &Records) -> String {
+    pub async fn make_way(&self, candidate: &Candidate<'_>, records: &Records) -> String {
         let mut handover = Handover::default();
         loop {
             sleep(PROBE_INTERVAL).await;
-            let contact = if cluster.is_reachable().await {
+            let contact = if candidate.cluster.is_reachable().await {
                 Contact::Own
             } else if let Ok(standbys) = self.candidacy.standbys().await
-                && handover::has_successor(&standbys, &records.all())
+                && handover::has_successor(&standbys, &records.all(), &candidate.hashes.borrow())
             {
                 Contact::OnlyStandby
             } else {

@@ -1,5 +1,6 @@
 //! Runs a [`Member`] for each service, and applies reloads. Dropping it closes all subscriptions.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -28,16 +29,20 @@ pub struct Files {
     /// For each service, the latest definition that no reload has refused.
     pub current: Definitions,
     pub history: History,
+    /// Those of `current`. The election reads them, also during a reload.
+    pub hashes: Rc<RefCell<BTreeSet<String>>>,
 }
 
 impl Files {
-    pub fn hashes(&self) -> BTreeSet<String> {
-        self.current.values().map(Definition::hash).collect()
+    pub fn update_hashes(&self) {
+        self.hashes
+            .replace(self.current.values().map(Definition::hash).collect());
     }
 
     pub fn replace(&mut self, definitions: Definitions) {
         self.history.add(&definitions);
         self.current = definitions;
+        self.update_hashes();
     }
 }
 

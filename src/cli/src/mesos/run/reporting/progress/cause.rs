@@ -47,7 +47,8 @@ pub async fn follow_offers(
         let cause = match &*wait.borrow() {
             Some(Wait::Offer(Some(small))) => shortage(&template, small),
             _ if !template.definition.on.is_empty() => {
-                "no agent that matches 'on' has made an offer. Compare it with 'mesos agent show'"
+                "no agent that matches 'on' has made an offer. Compare it with 'mesos agent show'. \
+                 If one matches, it may be full or inactive: see 'mesos explain offers'"
                     .to_owned()
             }
             _ => "no offer has arrived".to_owned(),
