@@ -57,19 +57,28 @@ def test_a_database_moves_to_an_empty_volume_only_after_a_teardown(site):
     eventually(lambda: len(site.launches()) == 3, SECONDS)
 
 
-def test_after_a_failed_update_only_a_killed_replica_gets_the_new_version(site):
+@pytest.fixture
+def failed_update(site):
     runner = site.runner("a", {"web": {"replicas": 2}}).start()
     site.settle(2)
     runner.write({"web": {"replicas": 2, "command": ["false"]}}).reload()
     runner.sees("Update failed")
+    return runner
 
+
+def test_after_a_failed_update_a_lost_replica_returns_with_its_version(site, failed_update):
     lost = site.kill_replica("web")
     eventually(lambda: len(site.processes().keys() - {lost}) == 2, SECONDS, "the old version")
-    failures = runner.sees("has the old version").count(" failed: ")
+    failed_update.sees("has the old version")
 
+
+@pytest.mark.ours_only("Apache's master cannot kill single tasks")
+def test_after_a_failed_update_a_killed_replica_gets_the_new_version(site, failed_update):
+    runner = failed_update
+    failures = runner.sees("").count(" failed: ")
     site.mesos(f"task kill {next(iter(site.settle(2)))} --yes")
     eventually(lambda: runner.sees("").count(" failed: ") > failures, SECONDS, "the new version")
-    assert len(site.launches()) == 3
+    assert len(site.launches()) == 2
 
 
 def test_a_scale_down_kills_unhealthy_replicas(site):
