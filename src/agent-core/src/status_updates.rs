@@ -342,6 +342,13 @@ impl TaskStatusUpdateManager {
         self.send_head(now, &key, RETRY_INTERVAL_MIN)
     }
 
+    /// Forgets what [`Self::hold_for_later_task`] kept.
+    pub(crate) fn discard_held(&mut self, framework: &FrameworkId, task: &TaskId) {
+        if self.take_held(framework, task).is_some() {
+            self.clear_retry(&(framework.clone(), task.clone()));
+        }
+    }
+
     /// Takes what [`Self::hold_for_later_task`] kept.
     pub fn take_held(&mut self, framework: &FrameworkId, task: &TaskId) -> Option<Box<StatusUpdate>> {
         self.streams.get_mut(&(framework.clone(), task.clone()))?.of_later_task.take()

@@ -173,6 +173,8 @@ impl Agent {
             if !self.has_task(&framework, &task) {
                 self.updates.discard(&framework, &task);
             }
+            // A new leader does not know such a task, and would take its end for the new task's.
+            self.updates.discard_held(&framework, &task);
         }
         let mut awaited = self.ensure_framework(&framework, &assignment);
         if let Err(error) = crate::limits::validate(&assignment.tasks, &self.config.isolators) {

@@ -74,11 +74,12 @@ impl Agent {
         if let Some(next) = advanced.forward {
             self.forward(next);
         }
-        if let Some(update) = advanced.of_later_task {
-            self.enter_stream(*update, crate::agent::UpdateSource::Agent, None, self.config.hooks);
-        }
         if let Some(executor) = self.executor_of_task(framework, task) {
             self.executor_acknowledged(framework, &executor, task, advanced.terminated);
+        }
+        // Only now, or the master would get the earlier task's state as this one's latest.
+        if let Some(update) = advanced.of_later_task {
+            self.enter_stream(*update, crate::agent::UpdateSource::Agent, None, self.config.hooks);
         }
         self.no_longer_awaited(framework, &Awaited::Acknowledgement(task.clone()));
         // It may have been kept only for this update.
