@@ -59,6 +59,14 @@ pub fn stop_signal(output: &str) -> Option<String> {
     text(found.first()?, &["Config", "StopSignal"])
 }
 
+/// Whether Docker itself checks the container's health, from the output of [`crate::Docker::inspect`].
+pub fn has_own_health_check(output: &str) -> bool {
+    let Ok(Value::Array(found)) = json::parse_value(output.as_bytes()) else { return false };
+    let test = found.first().and_then(|one| member(one, &["Config", "Healthcheck", "Test"]));
+    let Some(Value::Array(words)) = test else { return false };
+    matches!(words.first(), Some(Value::String(kind)) if kind != "NONE")
+}
+
 /// Whether the container has the host's network, from the output of [`crate::Docker::inspect`].
 pub fn is_on_host_network(output: &str) -> bool {
     let Ok(Value::Array(found)) = json::parse_value(output.as_bytes()) else { return false };

@@ -24,6 +24,7 @@ pub use agent_labels::{AGENT_ADDRESS_LABEL, AGENT_ID_LABEL, with_agent_labels};
 pub use client::{Docker, Invocation, is_not_found, parse_devices, parse_processes};
 pub use cni::{CniNetwork, cni_network};
 pub use container::{Container, container_id, container_name, endpoints, is_on_host_network, stop_signal};
+pub use container::has_own_health_check;
 pub use end::End;
 pub use limits::{Limits, Most};
 pub use listing::{Listed, parse_list};

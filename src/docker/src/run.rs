@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use proto::mesos::internal::ContainerDnsInfo;
 use proto::mesos::{CommandInfo, ContainerInfo, Parameter, Resource, value};
+use stout::mesos_run::SECRETS_GUARD;
 use stout::Bytes;
 
 use crate::Limits;
@@ -83,6 +84,7 @@ impl Run<'_> {
         }
         arguments.extend(["--name", self.name].map(str::to_owned));
         let parameters = self.added_parameters.iter().chain(&docker.parameters).filter(|one| !network::is_network(one) && !is_restart_policy(one));
+        let parameters = parameters.filter(|one| one.key != SECRETS_GUARD || !self.has_all_secrets());
         arguments.extend(parameters.map(|one| format!("--{}={}", one.key, one.value)));
         // After the parameters: a file that they name counts less than the command's variables.
         arguments.extend((!variables.file.is_empty()).then(|| "--env-file=/dev/stdin".to_owned()));
@@ -93,6 +95,13 @@ impl Run<'_> {
             arguments.insert(0, "--privileged".to_owned());
         }
         Ok(arguments)
+    }
+
+    /// An agent of Apache Mesos resolves none, although it may run this executor.
+    fn has_all_secrets(&self) -> bool {
+        let variables = self.command.environment.iter().flat_map(|all| &all.variables);
+        let mut secrets = variables.filter(|one| one.secret.is_some());
+        secrets.all(|one| self.environment.contains_key(&one.name))
     }
 
     fn limits(&self) -> Vec<(&'static str, u64)> {

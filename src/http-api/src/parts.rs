@@ -62,7 +62,7 @@ pub fn command(o: &mut Object<'_>, command: &CommandInfo, secrets: Secrets) {
     o.array("uris", |a| {
         for uri in &command.uris {
             a.object(|o| {
-                o.field("value", &uri.value);
+                o.field("value", &uri.redacted(secrets).value);
                 o.field("executable", &uri.executable());
             });
         }

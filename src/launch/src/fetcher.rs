@@ -10,6 +10,7 @@ mod access;
 mod archive;
 mod cache;
 mod download;
+mod inline;
 mod libarchive;
 mod locale;
 mod passwords;

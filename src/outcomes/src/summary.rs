@@ -40,6 +40,9 @@ pub struct Service {
     pub runner: Option<Runner>,
     /// What [`crate::assess`] finds wrong with it, and a stalled or failed update.
     pub problems: Vec<String>,
+    /// The tasks that are stopping or unreachable, and so may still run.
+    #[serde(skip)]
+    pub lingering: usize,
     /// When its latest task started, or 0.
     #[serde(skip)]
     pub last_start: f64,
@@ -118,9 +121,14 @@ fn summarize<'a>(index: &Index<'a>, service: &Replicas<'a>, mut problems: Vec<St
         update: update.map(|update| update.state),
         runner: framework.and_then(|framework| framework.runner.clone()),
         problems,
+        lingering: tasks.iter().filter(|task| lingers(task)).count(),
         last_start: tasks.iter().map(|task| task.started).fold(0.0, f64::max),
         last_end: last_end(tasks),
     }
+}
+
+fn lingers(task: &Task<'_>) -> bool {
+    [TaskState::TaskKilling, TaskState::TaskUnreachable].contains(&task.state)
 }
 
 fn last_end(tasks: &[&Task<'_>]) -> Option<TaskState> {

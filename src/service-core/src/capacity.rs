@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::Definition;
 use super::definition::constraints;
+use super::sites::{Site, Sites};
 
 pub const SCALARS: [&str; 3] = ["cpus", "mem", "gpus"];
 
@@ -85,6 +86,13 @@ impl ListedAgents {
     pub fn remove(&mut self, silent: &BTreeSet<String>) {
         self.slaves.retain(|agent| !silent.contains(&agent.id));
     }
+
+    /// Also of the agents that take no task, because their replicas still occupy a site.
+    pub fn sites(&self) -> Sites {
+        let agents = self.slaves.iter();
+        let sites = agents.map(|one| (one.id.clone(), Site::listed(&one.hostname, &one.attributes)));
+        sites.collect()
+    }
 }
 
 #[derive(Default, Deserialize)]
@@ -152,7 +160,7 @@ impl ListedAgent {
         let reserved = self
             .reserved_resources
             .iter()
-            .filter(|(owner, _)| may_use(role, owner));
+            .filter(|(owner, _)| may_use(definition, owner));
         let usable = reserved
             .map(|(_, amounts)| amounts)
             .chain([&self.unreserved_resources]);
@@ -177,7 +185,7 @@ impl ListedAgent {
             ),
             is_suitable: has_ports && has_volumes,
             has_gpus: amount(&self.resources, "gpus") > 0.0,
-            free: SCALARS.map(|name| self.free(name, role, roles.allowance(role, name))),
+            free: SCALARS.map(|name| self.free(name, definition, roles.allowance(role, name))),
             over_quota: SCALARS.map(|name| (-roles.allowance(role, name)).max(0.0)),
             free_ports: count(&ports).saturating_sub(count(&used_ports)),
             taken_ports: fixed_ports
@@ -191,14 +199,14 @@ impl ListedAgent {
         reserved.any(|resource| resource["disk"]["persistence"]["id"] == id)
     }
 
-    fn free(&self, name: &str, role: &str, allowance: f64) -> f64 {
+    fn free(&self, name: &str, definition: &Definition, allowance: f64) -> f64 {
         let mut unreserved =
             amount(&self.unreserved_resources, name) - amount(&self.used_resources, name);
         let mut reserved = 0.0;
         for (owner, total) in &self.reserved_resources {
             let used = self.used_of_reservation(name, owner);
             unreserved += used;
-            if may_use(role, owner) {
+            if may_use(definition, owner) {
                 reserved += amount(total, name) - used;
             }
         }
@@ -216,8 +224,9 @@ impl ListedAgent {
     }
 }
 
-fn may_use(role: &str, owner: &str) -> bool {
-    role == owner || role.starts_with(&format!("{owner}/"))
+fn may_use(definition: &Definition, owner: &str) -> bool {
+    let role = &definition.role;
+    !definition.unreserved && (role == owner || role.starts_with(&format!("{owner}/")))
 }
 
 fn owner_of(resource: &Value) -> Option<&str> {
@@ -281,6 +290,7 @@ mod tests {
             ("--on node1", 3),
             ("--on node2", 0),
             ("--role db/main", 5),
+            ("--role db/main --unreserved", 3),
             ("--role web", 1),
             ("--port", 2),
             ("--port 80", 0),

@@ -5,7 +5,9 @@
 //! decides whether two definitions describe the same replica.
 
 mod builder;
+pub mod config_files;
 pub(crate) mod constraints;
+pub mod docker_options;
 pub mod file;
 pub mod keys;
 mod mounts;
@@ -23,9 +25,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 pub use self::builder::{Builder, Given, Invalid, Spelling};
+pub use self::config_files::ConfigFile;
 pub use self::constraints::Constraint;
+pub use self::docker_options::DockerOption;
 pub use self::mounts::{Mount, Source};
-pub use self::ports::{Protocol, Published};
+pub use self::ports::{CheckedPort, Protocol, Published};
 pub use self::secrets::Secret;
 use crate::capacity::Size;
 
@@ -55,12 +59,20 @@ pub struct Definition {
     pub name: String,
     /// `None` for a task that runs once.
     pub replicas: Option<u16>,
+    pub unique: BTreeSet<String>,
+    pub surge: Option<u16>,
+    pub time_limit: Option<Duration>,
     pub command: Vec<String>,
     pub image: Option<String>,
     pub containerizer: Containerizer,
     pub args: bool,
     pub pull: bool,
+    pub no_pull: bool,
+    pub image_user: bool,
+    pub privileged: bool,
+    pub docker_option: Vec<DockerOption>,
     pub uri: Vec<String>,
+    pub config_file: Vec<ConfigFile>,
     pub cpus: f64,
     /// In megabytes.
     pub mem: f64,
@@ -73,13 +85,18 @@ pub struct Definition {
     pub volume: Vec<Mount>,
     /// `Some(None)` stands for any port.
     pub port: Option<Option<u16>>,
+    /// `None` stands for any port.
+    pub extra_port: Vec<Option<u16>>,
     pub network: Option<String>,
     pub publish: Vec<Published>,
     pub discovery: bool,
     pub endpoint_env: bool,
     pub role: String,
+    pub unreserved: bool,
     pub user: Option<String>,
     pub health: Option<HealthCheck>,
+    pub health_port: Option<CheckedPort>,
+    pub health_accept_redirect: bool,
     pub health_interval: Duration,
     pub health_timeout: Duration,
     pub health_start_period: Duration,
@@ -89,6 +106,17 @@ pub struct Definition {
 impl Definition {
     pub fn replicas(&self) -> usize {
         self.replicas.unwrap_or(1).into()
+    }
+
+    /// How many extra replicas an update may run.
+    pub fn surge(&self) -> usize {
+        self.surge.unwrap_or(1).into()
+    }
+
+    /// The user that Docker is given in place of the image's.
+    pub fn docker_user(&self) -> Option<&str> {
+        let is_passed = self.containerizer == Containerizer::Docker && !self.image_user;
+        self.user.as_deref().filter(|_| is_passed)
     }
 
     pub fn has_health_check(&self) -> bool {

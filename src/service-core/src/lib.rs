@@ -12,7 +12,7 @@
 //! | What is to run? | [`definition`], and the [`template`] that builds tasks from it |
 //! | What does the master know, and can that be trusted? | [`lists`] |
 //! | As which framework does a service subscribe, and when? | [`startup`], [`takeover`], [`volume_claims`] |
-//! | Which tasks are launched and killed? | [`scheduler`], [`placement`], [`capacity`] |
+//! | Which tasks are launched and killed? | [`scheduler`], [`placement`], [`capacity`], [`sites`] |
 //! | Which process of a group runs the services, and what does a reload change? | [`group`] |
 //!
 //! Invariants:
@@ -41,6 +41,7 @@ pub mod lists;
 pub mod placement;
 pub mod pulls;
 pub mod scheduler;
+pub mod sites;
 pub mod startup;
 pub mod takeover;
 pub mod template;

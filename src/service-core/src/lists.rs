@@ -180,6 +180,12 @@ impl Framework {
         self.tasks.is_empty() && self.unreachable_tasks.is_empty()
     }
 
+    /// Whether it is a service with a count of 0, of which no replica may still run.
+    pub fn is_stopped(&self) -> bool {
+        let key = outcomes::declared::framework_key(&self.name);
+        self.label_values(&key).next() == Some("0") && self.is_empty()
+    }
+
     pub fn active_tasks(&self) -> impl Iterator<Item = &Task> {
         self.tasks
             .iter()

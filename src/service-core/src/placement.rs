@@ -13,6 +13,7 @@ use proto::mesos::v1::{Offer, OfferId, TaskInfo};
 
 use super::backoff::Backoff;
 use super::pulls::{ImageSource, Pulls};
+use super::sites::Site;
 use super::template::Template;
 
 /// The longest wait for an offer from a better agent. Doctor reports a missing replica after 30 s.
@@ -104,6 +105,7 @@ impl Placement {
                 continue;
             };
 
+            let site = Site::offered(offer).only(&template.definition.unique);
             demand.missing -= 1;
             *demand.staying.entry(agent).or_default() += 1;
             let launch = launches
@@ -118,6 +120,9 @@ impl Placement {
             launch.tasks.push(task);
             if launch.bytes >= ACCEPT_BYTES {
                 candidates.remove(index);
+            }
+            if !template.definition.unique.is_empty() {
+                candidates.retain(|other| !Site::offered(other).overlaps(&site));
             }
         }
 

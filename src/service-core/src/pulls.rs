@@ -20,7 +20,7 @@ pub struct Pulls {
 impl Pulls {
     /// The `first` launches ask the registry if the image has no fixed tag.
     pub fn new(definition: &Definition, first: usize) -> Self {
-        let count = if definition.has_latest_image() {
+        let count = if definition.has_latest_image() && !definition.no_pull {
             first
         } else {
             0
@@ -55,6 +55,7 @@ mod tests {
             ("registry:5000/shop", [Registry, Store]),
             ("registry:5000/shop:1", [Store, Store]),
             ("shop:latest@sha256:00", [Store, Store]),
+            ("shop --no-pull", [Store, Store]),
             ("shop:1 --pull", [Registry, Registry]),
         ] {
             let definition = Definition::of(&format!("--image {image}"));

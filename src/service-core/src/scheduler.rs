@@ -12,6 +12,7 @@
 //! * An unreachable replica is replaced. If it returns, `surplus` decides which one to kill.
 //! * `update` replaces the replicas that have other options. If it fails, `restoration` keeps the old ones.
 //! * A service with persistent volumes has one replica on each of its `hosts`.
+//! * With `--unique`, no replica is launched at the site of another; see `uniqueness`.
 //! * A single task is launched again only if a status proves that it never started.
 
 mod confirmation;
@@ -23,6 +24,7 @@ mod surplus;
 mod tasks;
 #[cfg(test)]
 mod tests;
+mod uniqueness;
 mod update;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,11 +38,13 @@ use self::confirmation::Confirmation;
 use self::reboots::Reboot;
 use self::restoration::Restoration;
 pub use self::tasks::{Phase, Task};
+use self::uniqueness::Uniqueness;
 pub use self::update::Update;
 use super::Definition;
 use super::capacity::Agents;
 use super::placement::{Launch, Placement};
 use super::pulls::Pulls;
+use super::sites::Sites;
 use super::template::Template;
 
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(15);
@@ -70,6 +74,8 @@ pub struct Start {
     pub agent_timeout: Option<Duration>,
     /// The versions of the service that this process knows.
     pub history: Vec<Arc<Template>>,
+    /// It has, or may have, run before it was stopped, so it must get the same build again.
+    pub was_stopped: bool,
 }
 
 pub enum Input {
@@ -78,6 +84,8 @@ pub enum Input {
     Offers(Vec<Offer>),
     InverseOffers(Vec<OfferId>),
     Update(Box<TaskStatus>),
+    /// Comes before [`Input::Agents`], if [`Scheduler::uses_sites`].
+    Sites(Sites),
     /// The response to [`Effect::ListAgents`].
     Agents(Agents),
     /// Kill the single task.
@@ -165,6 +173,7 @@ pub struct Scheduler {
     template: Arc<Template>,
     placement: Placement,
     restoration: Restoration,
+    uniqueness: Uniqueness,
     tasks: BTreeMap<String, Task>,
     confirmation: Confirmation,
     update: Update,
@@ -196,7 +205,7 @@ pub struct Scheduler {
 impl Scheduler {
     pub fn new(goal: Goal, template: Arc<Template>, start: Start, seed: u64) -> Self {
         let first_launches = match goal {
-            _ if !start.tasks.is_empty() => 0,
+            _ if !start.tasks.is_empty() || start.was_stopped => 0,
             Goal::Replicas(wanted) => wanted,
             Goal::Once | Goal::Stop => 1,
         };
@@ -223,6 +232,7 @@ impl Scheduler {
             allowed_agents: BTreeSet::new(),
             placement: Placement::new(pulls, seed),
             restoration: Restoration::new(&template, start.history, start.ended),
+            uniqueness: Uniqueness::default(),
             sought_version: template.version.clone(),
             template,
             reboot: None,
@@ -259,6 +269,11 @@ impl Scheduler {
             Input::Update(status) => {
                 self.apply_status(&status);
                 self.effects.push(Effect::Acknowledge(status));
+            }
+            Input::Sites(sites) => {
+                for (agent, site) in sites {
+                    self.learn_site(agent, &site);
+                }
             }
             Input::Agents(agents) => self.set_agents(agents),
             Input::Interrupt => {
@@ -308,10 +323,12 @@ impl Scheduler {
 
     fn kill_unwanted(&mut self, wanted: usize) {
         let has_killed = self.tasks.values().any(|task| task.is_killed);
-        let action = if self.update == Update::Rolling && has_killed {
+        let action = if wanted == 0 && self.has_surplus(wanted) {
+            Self::remove_surplus
+        } else if self.update == Update::Rolling && has_killed {
             Self::repeat_kills
         } else if self.has_replicas_to_replace() && self.is_stable(wanted) {
-            Self::kill_old_replica
+            Self::kill_old_replicas
         } else if !self.has_replicas_to_replace() && self.has_surplus(wanted) {
             Self::remove_surplus
         } else if self.has_sick_surplus_in_update(wanted) {

@@ -19,10 +19,13 @@ use crate::definition::version::{self, label};
 use crate::group::plan::Comparison;
 use crate::group::rules::{self, Hold, Record, Step};
 use crate::lists::{self, Agent, Framework, Lists};
-use crate::scheduler::{Start, Task, Update};
+use crate::scheduler::{Input, Start, Task, Update};
 use crate::takeover::{self, Permissions, Refusal};
 use crate::template::Template;
 use crate::{Definition, capacity, volume_claims};
+
+/// The label of a service that has had a count of 0. It stays, so that no later process pulls.
+const STOPPED_LABEL: &str = "mesos.run-was-stopped";
 
 /// Where a service's definition comes from.
 #[derive(Clone)]
@@ -107,7 +110,14 @@ impl Service {
             Choice::Existing(found) | Choice::Leave(found) => {
                 self.adopt(found, lists, &mut subscription);
             }
-            Choice::Unlisted(id) => subscription.framework_id = Some(id.clone()),
+            // A new leader does not list a stopped service, because no agent knows of it.
+            Choice::Unlisted(id) => {
+                subscription.framework_id = Some(id.clone());
+                subscription.start.was_stopped = true;
+            }
+        }
+        if subscription.start.was_stopped || self.definition().replicas() == 0 {
+            subscription.labels.push(label(STOPPED_LABEL, true));
         }
 
         let awaited = self.awaited_agents(lists, &subscription);
@@ -160,13 +170,14 @@ impl Service {
 
     fn awaited_agents<'a>(&self, lists: &'a Lists, subscription: &Subscription) -> Vec<&'a Agent> {
         let definition = self.definition();
-        if subscription.start.tasks.len() >= definition.replicas() {
+        let is_known = subscription.framework_id.is_some();
+        if is_known && subscription.start.tasks.len() >= definition.replicas() {
             return Vec::new();
         }
 
         // A service with volumes launches only on its own hosts. But a framework that looks new
         // may exist on any agent, with other hosts in its definition and its data there.
-        let is_confined = definition.is_pinned() && subscription.framework_id.is_some();
+        let is_confined = definition.is_pinned() && is_known;
         let hosts = definition.hosts();
         let absent = lists.recovering_agents();
         let relevant = absent.filter(|agent| !is_confined || hosts.contains(&*agent.hostname));
@@ -179,6 +190,7 @@ impl Service {
         let mut labels = version::labels(definition);
         labels.push(label(PROCESS_LABEL, &self.process));
         labels.push(label(&count_key, definition.replicas()));
+        labels.extend(version::surge_label(definition));
         labels.extend(volume_claims::labels(definition));
         if let Origin::Group(group) = &self.origin {
             labels.push(label(GROUP_LABEL, group));
@@ -235,6 +247,7 @@ impl Service {
             tasks,
             implicit_version: Some(versions.implicit),
             update,
+            was_stopped: found.label_values(STOPPED_LABEL).next().is_some(),
             ..Start::default()
         };
     }
@@ -244,6 +257,14 @@ impl Service {
     pub fn is_foreign(&self, task_id: &str) -> bool {
         let name = task_id.rsplit_once('.').map(|(name, _)| name);
         matches!(self.origin, Origin::Group(_)) && name != Some(&self.definition().name)
+    }
+
+    /// Whether a new framework must pass its [`Service::claim`] now. A stopped one gets no offer.
+    pub fn must_claim_at(&self, input: &Input) -> bool {
+        match input {
+            Input::Subscribed => self.definition().replicas() == 0,
+            _ => matches!(input, Input::Offers(_)),
+        }
     }
 
     /// The master allows duplicate names, so a new framework looks again before its first launch.

@@ -6,6 +6,7 @@ mod endpoint;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use proto::mesos::v1::environment::{Variable, variable};
 use proto::mesos::v1::{
@@ -17,10 +18,14 @@ use proto::offered::take_scalars;
 use self::allocation::Mapping;
 pub use self::allocation::ports_of;
 use crate::capacity::SCALARS;
-use crate::definition::{self, Containerizer, Definition, task_labels, uris, version};
+use crate::definition::{
+    self, CheckedPort, Containerizer, Definition, task_labels, uris, version,
+};
 use crate::pulls::ImageSource;
 
 const FIRST_CHECK_SECONDS: f64 = 1.0;
+/// Our executors follow no redirect that a check lists among its statuses.
+const REDIRECTS: std::ops::RangeInclusive<u32> = 300..=308;
 
 #[derive(Clone)]
 pub struct Template {
@@ -71,7 +76,6 @@ impl Template {
         let definition = &self.definition;
         let ports = ports_of(&resources);
         let mappings = allocation::mappings(definition, &ports);
-        let port = definition.port.and(ports.first().copied());
         let endpoint = endpoint::variables(definition, &offer.hostname, &mappings);
         let id = match definition.replicas {
             Some(_) => format!(
@@ -90,13 +94,11 @@ impl Template {
             resources,
             command: Some(self.command(endpoint)),
             container: container::info(definition, &mappings, source),
-            // A check runs in the container's network.
-            health_check: self.health_check(port.or(definition.first_tcp_port().map(u64::from))),
+            health_check: self.health_check(&mappings),
+            max_completion_time: definition.time_limit.map(duration_info),
             discovery: definition.discovery.then(|| self.discovery(&mappings)),
             kill_policy: definition.grace_period.map(|period| KillPolicy {
-                grace_period: Some(DurationInfo {
-                    nanoseconds: period.as_nanos() as i64,
-                }),
+                grace_period: Some(duration_info(period)),
             }),
             labels: Some(Labels {
                 labels: task_labels::all(definition),
@@ -128,10 +130,16 @@ impl Template {
         random: u64,
     ) -> Option<Vec<Resource>> {
         let mut rest = offered.clone();
+        let is_unused = |one: &mut Resource| {
+            self.definition.unreserved && !one.reservations.is_empty() && one.disk.is_none()
+        };
+        let unused: Vec<_> = rest.extract_if(.., is_unused).collect();
+
         let mut taken = take_scalars(&mut rest, &self.amounts())?;
         let requests = self.definition.port_requests();
         taken.extend(allocation::take_ports(&mut rest, &requests, random)?);
         taken.extend(allocation::take_volumes(&mut rest, &self.definition)?);
+        rest.extend(unused);
         *offered = rest;
         Some(taken)
     }
@@ -163,23 +171,27 @@ impl Template {
             (Some(_), Containerizer::Docker) => (None, &self.definition.command[1..]),
             (program, _) => (program, &self.definition.command[..]),
         };
+        // The files come last, so that no archive replaces one.
+        let downloads = self.definition.uri.iter().map(|text| uris::download(text));
+        let files = self.definition.config_file.iter().enumerate();
+        let files = files.map(|(position, file)| file.download(position));
         CommandInfo {
             shell: Some(false),
             value: program.map(str::to_owned),
-            uris: self
-                .definition
-                .uri
-                .iter()
-                .map(|text| uris::download(text))
-                .collect(),
+            uris: downloads.chain(files).collect(),
             arguments: arguments.to_vec(),
             environment: Some(self.environment(endpoint)),
             ..CommandInfo::default()
         }
     }
 
-    fn health_check(&self, port: Option<u64>) -> Option<HealthCheck> {
+    fn health_check(&self, mappings: &[Mapping]) -> Option<HealthCheck> {
         let definition = &self.definition;
+        // A check runs in the container's network.
+        let port = definition.checked_port().and_then(|port| match port {
+            CheckedPort::Number(number) => Some(number.into()),
+            CheckedPort::Position(position) => Some(mappings.get(position)?.container),
+        });
         let mut check = HealthCheck {
             delay_seconds: Some(FIRST_CHECK_SECONDS),
             interval_seconds: Some(definition.health_interval.as_secs_f64()),
@@ -200,15 +212,19 @@ impl Template {
             definition::HealthCheck::Http(path) => {
                 check.set_type(health_check::Type::Http);
                 check.http = Some(health_check::HttpCheckInfo {
-                    port: port? as u32,
+                    port: port?,
                     path: Some(path),
+                    statuses: match definition.health_accept_redirect {
+                        true => REDIRECTS.collect(),
+                        false => Vec::new(),
+                    },
                     ..Default::default()
                 });
             }
             definition::HealthCheck::Tcp => {
                 check.set_type(health_check::Type::Tcp);
                 check.tcp = Some(health_check::TcpCheckInfo {
-                    port: port? as u32,
+                    port: port?,
                     ..Default::default()
                 });
             }
@@ -231,10 +247,22 @@ impl fmt::Display for Template {
             write!(f, " and volume '{id}'")?;
         }
         write!(f, " for role '{}'", self.definition.role)?;
+        if self.definition.unreserved {
+            f.write_str(" without its reservations")?;
+        }
         for (index, constraint) in self.definition.on.iter().enumerate() {
             write!(f, "{} {constraint}", if index == 0 { " on" } else { "," })?;
         }
+        for name in &self.definition.unique {
+            write!(f, ", with a unique {name}")?;
+        }
         Ok(())
+    }
+}
+
+fn duration_info(duration: Duration) -> DurationInfo {
+    DurationInfo {
+        nanoseconds: duration.as_nanos() as i64,
     }
 }
 

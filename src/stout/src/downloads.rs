@@ -39,6 +39,19 @@ pub fn basename(uri: &str) -> Result<String, String> {
     }
 }
 
+/// The start of a URI that has the file's content, in Base64.
+pub const INLINE_PREFIX: &str = "data:;base64,";
+
+/// The encoded content, if the URI has it.
+pub fn inline_content(uri: &str) -> Option<&str> {
+    uri.strip_prefix(INLINE_PREFIX)
+}
+
+/// What logs and views show in place of such a URI.
+pub fn without_content(uri: &str) -> Option<String> {
+    inline_content(uri).map(|_| format!("{INLINE_PREFIX}{}", crate::secrets::HIDDEN))
+}
+
 /// Whether `curl` is asked for it.
 pub fn is_net(uri: &str) -> bool {
     ["http://", "https://", "ftp://", "ftps://"]

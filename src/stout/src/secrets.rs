@@ -126,8 +126,11 @@ pub fn address(given: &str) -> String {
     }
 }
 
-/// A URI without its login and its query.
+/// A URI without its login and its query, or without the content that it carries.
 pub fn uri(given: &str) -> String {
+    if let Some(shown) = crate::downloads::without_content(given) {
+        return shown;
+    }
     match (login(given), query(given)) {
         (None, _) if scheme_length(given) > 0 && odd_port(given).is_some() => address(given),
         // The `@` is in a password or in a query, so either side of it can be secret.

@@ -1,6 +1,7 @@
 //! Tasks and executors as endpoints show them: a secret keeps its type and its reference, and its value is empty.
 
 use proto::Fields;
+use proto::mesos::command_info::Uri;
 use proto::mesos::{
     CommandInfo, ContainerInfo, Environment, ExecutorInfo, HealthCheck, Image, Secret, Task,
 };
@@ -57,9 +58,18 @@ impl Redact for Environment {
     }
 }
 
+impl Redact for Uri {
+    fn redact(&mut self) {
+        if let Some(shown) = stout::downloads::without_content(&self.value) {
+            self.value = shown;
+        }
+    }
+}
+
 impl Redact for CommandInfo {
     fn redact(&mut self) {
         self.environment.redact();
+        self.uris.iter_mut().for_each(Uri::redact);
     }
 }
 

@@ -17,6 +17,7 @@
 
 mod arguments;
 mod coalesced;
+mod config_files;
 pub mod directory;
 mod group;
 mod job;
@@ -57,10 +58,12 @@ pub async fn run(arguments: &Arguments, options: &Options) -> Result<u8, Failure
     }
 
     let words: Vec<_> = std::env::args_os().collect();
-    let definition = arguments.definition(&words)?;
+    let service = arguments.service()?;
+    let definition = arguments.definition(&words, service.as_ref())?;
     if Arguments::repeats_port(&words) {
         note(
-            "Warning: a task gets one $PORT, so only the last --port counts. For more, use --publish",
+            "Warning: a task gets one $PORT, so only the last --port counts. \
+             For more, use --extra-port",
         );
     }
 
@@ -71,7 +74,7 @@ pub async fn run(arguments: &Arguments, options: &Options) -> Result<u8, Failure
     };
     match definition.replicas {
         Some(_) => service::run(cluster, &definition, permissions).await,
-        None => job::run(cluster, &definition, arguments.verbose).await,
+        None => job::run(cluster, &definition, service.as_ref(), arguments.verbose).await,
     }
 }
 

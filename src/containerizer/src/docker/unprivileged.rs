@@ -8,7 +8,7 @@ use super::Settings;
 use crate::files::sandbox;
 
 /// Options of `docker run` that reach nothing outside of the container.
-const HARMLESS: [&str; 18] = [
+const HARMLESS: [&str; 19] = [
     "add-host",
     "cap-drop",
     "dns",
@@ -27,6 +27,7 @@ const HARMLESS: [&str; 18] = [
     "stop-signal",
     "stop-timeout",
     "workdir",
+    stout::mesos_run::SECRETS_GUARD,
 ];
 
 /// `uid:gid` for a container that is restricted; an error if it asks for more.

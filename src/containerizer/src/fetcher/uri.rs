@@ -9,6 +9,10 @@ use proto::mesos::CommandInfo;
 pub fn validate(command: &CommandInfo) -> Result<(), String> {
     for uri in &command.uris {
         basename(&uri.value)?;
+        let is_inline = stout::downloads::inline_content(&uri.value).is_some();
+        if is_inline && (uri.output_file.is_none() || uri.cache()) {
+            return Err("A data: URI needs an output file, and cannot be cached".to_owned());
+        }
         match uri.output_file.as_deref() {
             Some("") => return Err("URI output file path is empty".to_owned()),
             Some(path) if path.starts_with('/') => {

@@ -173,6 +173,22 @@ pub fn make_volume(directory: &Path, path: &Path) -> Result<(), String> {
     made.map_err(|error| format!("Failed to create the directory '{}' in the sandbox: {}", volume.display(), stout::strerror(&error)))
 }
 
+/// Makes an empty file in a sandbox, unless it is there. It belongs to whom the sandbox belongs.
+pub fn make_file(directory: &Path, path: &Path) -> Result<(), String> {
+    let made = make_parents(directory, path).and_then(|()| {
+        let sandbox = hold(directory)?;
+        let owner = sandbox.metadata()?;
+        match sandbox.create(path, 0o644) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+            file => std::os::unix::fs::fchown(file?, Some(owner.uid()), Some(owner.gid())),
+        }
+    });
+    made.map_err(|error| {
+        let (path, error) = (path.display(), stout::strerror(&error));
+        format!("Failed to create the file '{path}' in the sandbox: {error}")
+    })
+}
+
 /// Makes the missing directories above `path` in a sandbox. They belong to whom the sandbox belongs.
 pub fn make_parents(directory: &Path, path: &Path) -> io::Result<()> {
     let _umask = crate::files::umask::Scope::usual();

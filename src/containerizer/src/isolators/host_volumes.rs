@@ -87,6 +87,14 @@ fn from_sandbox(directory: &Path, path: &Path) -> Result<PathBuf, Error> {
     Ok(source)
 }
 
+/// Whether the fetcher, which runs later, will write a `data:` URI there. It must not find a directory.
+fn is_inline_file(config: &ContainerConfig, path: &Path) -> bool {
+    config.command_info.uris.iter().any(|uri| {
+        Path::new(uri.output_file()) == path
+            && stout::downloads::inline_content(&uri.value).is_some()
+    })
+}
+
 /// A path of the host. One that does not exist is made if it is below one of `creatable`.
 fn from_host(path: PathBuf, creatable: &Creatable) -> Result<PathBuf, Error> {
     let shown = path.display();
@@ -187,6 +195,10 @@ fn mount(
         }
         Source::Sandbox(_) if !at.is_absolute() => {
             return Err(Error::refused("'container_path' is relative for SANDBOX_PATH volume SELF type"));
+        }
+        Source::Sandbox(path) if is_inline_file(config, &path) => {
+            sandbox::make_file(sandbox, inside(&path)?)?;
+            from_sandbox(sandbox, &path)?
         }
         Source::Sandbox(path) => from_sandbox(sandbox, &path)?,
         Source::Parent(path) => {

@@ -76,7 +76,7 @@ impl Checker {
             _ => None,
         };
         let request = match &spec.target {
-            Target::Http { url } if !http::curl_is_configured(place.uid()) => Request::of(url),
+            Target::Http { url, .. } if !http::curl_is_configured(place.uid()) => Request::of(url),
             _ => None,
         };
         Checker {

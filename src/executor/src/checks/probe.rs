@@ -81,7 +81,9 @@ impl Probe {
                     }
                 }
             },
-            Target::Http { url } => start_curl(url, place).map(Probe::Http).map_err(failed),
+            Target::Http { url, follows_redirects } => {
+                start_curl(url, *follows_redirects, place).map(Probe::Http).map_err(failed)
+            }
             Target::Tcp { address } => Connection::start(place, *address).map(|one| Probe::Tcp(Box::new(one))).map_err(failed),
         }
     }
@@ -231,10 +233,11 @@ fn not_started(error: &program::Error) -> Outcome {
     }
 }
 
-fn start_curl(url: &str, place: &Place) -> Result<Running, String> {
+fn start_curl(url: &str, follows_redirects: bool, place: &Place) -> Result<Running, String> {
     let mut command = program::command("curl");
     // The task's environment is this executor's: a proxy in it knows nothing of this host.
-    let arguments = ["-s", "-S", "-L", "-k", "--noproxy", "*", "-w", "%{http_code}", "-o", "/dev/null", "-g", url];
+    let redirects = if follows_redirects { "-L" } else { "--no-location" };
+    let arguments = ["-s", "-S", redirects, "-k", "--noproxy", "*", "-w", "%{http_code}", "-o", "/dev/null", "-g", url];
     // Without `-q`, curl looks its user up to find a configuration file, and would hang with a directory service.
     let skip_configuration = (!curl_is_configured(place.uid())).then_some("-q");
     let arguments = Vec::from_iter(skip_configuration.into_iter().chain(arguments));

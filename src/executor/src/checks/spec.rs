@@ -5,6 +5,9 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use proto::mesos::{CheckInfo, CheckStatusInfo, CommandInfo, HealthCheck, check_info, health_check, network_info};
 use stout::Duration;
 
+/// A health check that lists all of these among its `statuses` accepts a redirect as it is.
+const REDIRECTS: [u32; 5] = [301, 302, 303, 307, 308];
+
 /// What to check.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Target {
@@ -14,6 +17,8 @@ pub enum Target {
     Http {
         /// `http://127.0.0.1:80/path`
         url: String,
+        /// Otherwise the status of a redirect is the result.
+        follows_redirects: bool,
     },
     /// Connect to a port.
     Tcp {
@@ -66,7 +71,7 @@ fn http(scheme: &str, ipv6: bool, port: u32, path: Option<&str>, what: &str) -> 
         return Err(format!("The path '{path}' of {what} must start with '/'"));
     }
     let host = if ipv6 { "[::1]" } else { "127.0.0.1" };
-    Ok(Target::Http { url: format!("{scheme}://{host}:{port}{path}") })
+    Ok(Target::Http { url: format!("{scheme}://{host}:{port}{path}"), follows_redirects: true })
 }
 
 fn tcp(ipv6: bool, port: u32) -> Target {
@@ -117,7 +122,10 @@ impl Spec {
                 let info = check.http.as_ref().ok_or_else(|| expected("http"))?;
                 let scheme = info.scheme.as_deref().unwrap_or("http");
                 let ipv6 = info.protocol() == network_info::Protocol::IPv6;
-                let target = http(scheme, ipv6, info.port, info.path.as_deref(), "HTTP health check")?;
+                let mut target = http(scheme, ipv6, info.port, info.path.as_deref(), "HTTP health check")?;
+                if let Target::Http { follows_redirects, .. } = &mut target {
+                    *follows_redirects = !REDIRECTS.iter().all(|code| info.statuses.contains(code));
+                }
                 (target, check_info::Type::Http)
             }
             health_check::Type::Tcp => {
@@ -159,7 +167,7 @@ mod tests {
     #[test]
     fn a_url_is_made_of_scheme_loopback_port_and_path() {
         let url = |text: &str| match health(text).unwrap().target {
-            Target::Http { url } => url,
+            Target::Http { url, .. } => url,
             target => panic!("{target:?}"),
         };
         assert_eq!(url(r#"{"type":"HTTP","http":{"port":80}}"#), "http://127.0.0.1:80");

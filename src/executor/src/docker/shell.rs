@@ -122,6 +122,7 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
         run_ended: None,
         unconfirmed_end: None,
         never_inspected: false,
+        lacks_health_check: false,
         reconnection: None,
         stop_signal: libc::SIGTERM,
         inspection: None,
@@ -162,6 +163,8 @@ struct Shell<'a> {
     unconfirmed_end: Option<i32>,
     /// Whether `docker inspect` was given up.
     never_inspected: bool,
+    /// The task is a replica or job of `mesos run` whose user has yet to hear of a HEALTHCHECK.
+    lacks_health_check: bool,
     reconnection: Option<Reconnection>,
     /// What `docker stop` would send first.
     stop_signal: i32,
@@ -321,6 +324,15 @@ impl Shell<'_> {
                     processes::kill(|pid| self.identity.contains(pid));
                 }
                 self.decide(now, Input::Ended(status));
+            }
+            if let Some((_, output)) = &found
+                && std::mem::take(&mut self.lacks_health_check)
+                && docker::has_own_health_check(output)
+            {
+                warning!(
+                    "The image's HEALTHCHECK is not used: the task counts as healthy while it runs. \
+                     To check it, give 'mesos run' a --health-cmd"
+                );
             }
             let found = found.map(|(container, output)| (container, self.settings.without_secrets(output)));
             if self.flags.cni_addresses.is_some() && self.container_runs() {
@@ -484,6 +496,8 @@ impl Shell<'_> {
             Effect::Log(severity, text) => log::write(severity, file!(), line!(), format_args!("{text}")),
             Effect::Run(task) => {
                 self.complaints = Complaints::new();
+                self.lacks_health_check =
+                    stout::mesos_run::has_launched(&task) && task.health_check.is_none();
                 match self.start(&task) {
                     Ok(run) => {
                         self.run = Some(run);

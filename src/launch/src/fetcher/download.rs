@@ -20,6 +20,9 @@ pub fn download(
     stall_timeout: Option<Duration>,
 ) -> Result<(), String> {
     let uri = uri.trim_start();
+    if let Some(encoded) = stout::downloads::inline_content(uri) {
+        return super::inline::write(encoded, to);
+    }
     basename(uri)?;
     if let Some(path) = local_path(uri, frameworks_home)? {
         if !uri.ends_with(&path) {

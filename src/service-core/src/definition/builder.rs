@@ -2,8 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use super::config_files::{self, Reader};
 use super::keys::{Form, KEYS, Key};
+use super::values::MAX_NAME_LENGTH;
 use super::{Definition, validation};
+
+const JOB_SUFFIX: &str = "-job";
 
 /// How the user writes the name of an option.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,6 +43,8 @@ pub enum Invalid {
 pub struct Builder {
     definition: Definition,
     given: BTreeSet<&'static str>,
+    /// How many of the configuration files already have their content.
+    files_read: usize,
     spelling: Spelling,
 }
 
@@ -67,12 +73,60 @@ impl Builder {
         Self {
             definition,
             given: BTreeSet::new(),
+            files_read: 0,
             spelling,
         }
     }
 
+    /// A single task with the image, variables, files, volumes and resources of a service. It has
+    /// none of the ports, checks and labels, so nothing takes it for a replica.
+    pub fn like(service: &Definition, name: Option<&str>) -> Self {
+        let defaults = Self::new(None, Spelling::CommandLine).definition;
+        let stem = &service.name[..service.name.len().min(MAX_NAME_LENGTH - JOB_SUFFIX.len())];
+        let definition = Definition {
+            name: name.map_or_else(|| format!("{stem}{JOB_SUFFIX}"), str::to_owned),
+            network: service.network().map(str::to_owned),
+            image: service.image.clone(),
+            containerizer: service.containerizer,
+            pull: service.pull,
+            // A new build of `latest` would also become that of the agent's next replica.
+            no_pull: service.image.is_some() && !service.pull,
+            image_user: service.image_user,
+            privileged: service.privileged,
+            docker_option: service.docker_option.clone(),
+            uri: service.uri.clone(),
+            config_file: service.config_file.clone(),
+            cpus: service.cpus,
+            mem: service.mem,
+            gpus: service.gpus,
+            on: service.on.clone(),
+            grace_period: service.grace_period,
+            env: service.env.clone(),
+            env_secret: service.env_secret.clone(),
+            volume: service.volume.clone(),
+            endpoint_env: service.endpoint_env,
+            role: service.role.clone(),
+            unreserved: service.unreserved,
+            user: service.user.clone(),
+            ..defaults
+        };
+        Self {
+            files_read: definition.config_file.len(),
+            given: BTreeSet::from_iter(service.image.as_ref().map(|_| "image")),
+            definition,
+            spelling: Spelling::CommandLine,
+        }
+    }
+
     pub fn set(&mut self, key: &'static Key, given: Given<'_>) -> Result<(), Invalid> {
-        self.given.insert(key.name);
+        // These replace what a task has from its service.
+        match key.name {
+            _ if !self.given.insert(key.name) => {}
+            "on" => self.definition.on.clear(),
+            "pull" => self.definition.no_pull = false,
+            "no-pull" => self.definition.pull = false,
+            _ => {}
+        }
         check_text(given)
             .and_then(|()| self.store(key.form, given))
             .map_err(Invalid::Value)
@@ -93,13 +147,25 @@ impl Builder {
         }
     }
 
-    pub fn finish(mut self) -> Result<Definition, Invalid> {
+    /// For a definition that has no directory, and therefore no `config-file`.
+    pub fn finish(self) -> Result<Definition, Invalid> {
+        self.finish_with(&no_files)
+    }
+
+    pub fn finish_with(mut self, read: Reader<'_>) -> Result<Definition, Invalid> {
+        let key = self.spelling.of("config-file");
+        config_files::read_all(&mut self.definition.config_file, self.files_read, read)
+            .map_err(|why| Invalid::Combination(format!("{key}: {why}")))?;
         validation::validate(&self.definition, &self.given, self.spelling)?;
         if self.definition.name.is_empty() {
             self.definition.name = self.definition.derived_name();
         }
         Ok(self.definition)
     }
+}
+
+pub(super) fn no_files(_: &str) -> Result<String, String> {
+    Err("no file can be read here".to_owned())
 }
 
 fn check_text(given: Given<'_>) -> Result<(), String> {

@@ -68,6 +68,15 @@ impl fmt::Display for Constraint {
     }
 }
 
+/// A value of `unique`: the word `hostname`, or the name of an attribute.
+pub fn parse_name(text: &str) -> Result<String, &'static str> {
+    if text.is_empty() || text.contains([':', ',', ';', '=']) || text.trim_matches(is_blank) != text
+    {
+        return Err("expected hostname, or the name of an attribute such as rack");
+    }
+    Ok(text.to_owned())
+}
+
 /// Each attribute that is named must have one of its values, and so must the host name.
 fn allow(constraints: &[Constraint], hostname: &str, attributes: &[(&str, Value)]) -> bool {
     constraints.iter().all(|constraint| {

@@ -6,6 +6,8 @@ mod tests;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+use super::builder::no_files;
+use super::config_files::Reader;
 use super::keys::{COMMAND, Form, KEYS, Key};
 use super::{Builder, Definition, Given, Invalid, Spelling, values};
 
@@ -25,6 +27,7 @@ type Value<'a> = Spanned<DeValue<'a>>;
 struct Source<'a> {
     text: &'a str,
     line_starts: Vec<usize>,
+    read: Reader<'a>,
 }
 
 /// Reads one service's table.
@@ -34,14 +37,20 @@ struct Service<'a> {
     builder: Builder,
 }
 
-/// The services in the order of the text, each with the number of its first line.
+/// [`parse_with`] for a text that has no directory, and therefore no `config-file`.
 pub fn parse(text: &str) -> Result<Vec<(usize, Definition)>, Mistake> {
+    parse_with(text, &no_files)
+}
+
+/// The services in the order of the text, each with the number of its first line.
+pub fn parse_with(text: &str, read: Reader<'_>) -> Result<Vec<(usize, Definition)>, Mistake> {
     // Otherwise a checkout with other line ends would change each string of several lines.
     let text = &text.replace("\r\n", "\n");
     let line_ends = text.match_indices('\n').map(|(offset, _)| offset + 1);
     let source = Source {
         text,
         line_starts: std::iter::once(0).chain(line_ends).collect(),
+        read,
     };
 
     let document = DeTable::parse(text).map_err(|error| {
@@ -107,7 +116,7 @@ impl Source<'_> {
             let key = Key::named(name).ok_or_else(|| self.unknown_key(name, offset, value))?;
             service.read(key, offset, value)?;
         }
-        let finished = service.builder.finish();
+        let finished = service.builder.finish_with(self.read);
         finished.map_err(|invalid| self.mistake(offset, explain(name, None, &invalid)))
     }
 

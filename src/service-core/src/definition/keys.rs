@@ -4,8 +4,8 @@
 //! [`Definition`], a row here, and a label in [`super::version`].
 
 use super::{
-    Constraint, Containerizer, Definition, HealthCheck, Mount, Published, Secret, Spelling, ports,
-    task_labels, uris, values,
+    CheckedPort, ConfigFile, Constraint, Containerizer, Definition, DockerOption, HealthCheck,
+    Mount, Published, Secret, Spelling, constraints, ports, task_labels, uris, values,
 };
 
 /// The words after `--` on the command line.
@@ -116,6 +116,11 @@ fn set_port(to: &mut Definition, text: Option<&str>, spelling: Spelling) -> Outc
     store(&mut to.port, number.transpose().map(Some))
 }
 
+fn add_unique(to: &mut Definition, name: &str) -> Outcome {
+    to.unique.insert(constraints::parse_name(name)?);
+    Ok(())
+}
+
 fn set_health_command(to: &mut Definition, script: &str) -> Outcome {
     values::fits_exec(script.len())?;
     let check = values::nonempty(script).map(HealthCheck::Command);
@@ -153,15 +158,61 @@ pub static KEYS: &[Key] = &[
         ..Key::new("pull", Form::Switch(|to| to.pull = true))
     },
     Key {
+        help: "Use the agent's stored image, even if its tag is latest",
+        needs: &["image"],
+        ..Key::new("no-pull", Form::Switch(|to| to.no_pull = true))
+    },
+    Key {
+        help: "With Docker, run as the image's USER; --user is then only the agent's account",
+        ..Key::new("image-user", Form::Switch(|to| to.image_user = true))
+    },
+    Key {
+        help: "With Docker, give the container full access to the agent's machine",
+        ..Key::new("privileged", Form::Switch(|to| to.privileged = true))
+    },
+    Key {
+        value_name: "NAME[=VALUE]",
+        help: "Pass an option to 'docker run', such as shm-size=1g. Can be repeated",
+        ..Key::new("docker-option", Form::List(|to, text| {
+            push(&mut to.docker_option, DockerOption::parse(text))
+        }))
+    },
+    Key {
+        value_name: "FILE:PATH",
+        help: "Give the task this local text file at PATH. Not for secrets. Can be repeated",
+        ..Key::new("config-file", Form::List(|to, text| {
+            push(&mut to.config_file, ConfigFile::parse(text))
+        }))
+    },
+    Key {
         value_name: "URL",
         help: "Download a file or archive into the sandbox. Can be repeated",
         ..Key::new("uri", Form::List(|to, text| push(&mut to.uri, uris::parse(text))))
     },
     Key {
         value_name: "COUNT",
-        help: "Keep this many copies running, up to 1000",
+        help: "Keep this many copies running, up to 1000. 0 stops a service",
         ..Key::new("replicas", Form::Single(|to, text| {
-            store(&mut to.replicas, values::count::<u16>(text, 1..=1000))
+            store(&mut to.replicas, values::count::<u16>(text, 0..=1000))
+        }))
+    },
+    Key {
+        value_name: "hostname|NAME",
+        help: "Launch one replica for each host, or value of this attribute. Can be repeated",
+        ..Key::new("unique", Form::List(add_unique))
+    },
+    Key {
+        value_name: "COUNT",
+        help: "Extra replicas that an update may run. With 0, it stops one first [default: 1]",
+        ..Key::new("surge", Form::Single(|to, text| {
+            store(&mut to.surge, values::count::<u16>(text, 0..=1000))
+        }))
+    },
+    Key {
+        value_name: "DURATION",
+        help: "Kill a single task that has run for this long",
+        ..Key::new("time-limit", Form::Single(|to, text| {
+            store(&mut to.time_limit, values::time_limit(text))
         }))
     },
     Key {
@@ -224,6 +275,14 @@ pub static KEYS: &[Key] = &[
         ..Key::new("port", Form::Optional(set_port))
     },
     Key {
+        value_name: "any|NUMBER",
+        help: "Allocate a further port of the agent, and set $PORT1, $PORT2... Can be repeated",
+        needs: &["port"],
+        ..Key::new("extra-port", Form::List(|to, text| {
+            push(&mut to.extra_port, ports::parse_extra_port(text))
+        }))
+    },
+    Key {
         value_name: "NAME",
         help: "Join this CNI or Docker network \
                [default: host, or bridge for Docker with --publish]",
@@ -252,6 +311,10 @@ pub static KEYS: &[Key] = &[
         ..Key::new("role", Form::Single(|to, text| store(&mut to.role, values::role(text))))
     },
     Key {
+        help: "Use no CPU, memory or port that is reserved for the role",
+        ..Key::new("unreserved", Form::Switch(|to| to.unreserved = true))
+    },
+    Key {
         value_name: "USER",
         help: "User on the agent [default: your user name; in Docker, the image's]",
         ..Key::new("user", Form::Single(|to, text| store(&mut to.user, values::nonempty(text))))
@@ -269,8 +332,21 @@ pub static KEYS: &[Key] = &[
         }))
     },
     Key {
-        help: "Healthy if $PORT, or else the first published port, accepts a connection",
+        help: "Healthy if the checked port accepts a connection",
         ..Key::new("health-tcp", Form::Switch(|to| to.health = Some(HealthCheck::Tcp)))
+    },
+    Key {
+        value_name: "NUMBER|PORT1",
+        help: "Port to check, as the task sees it [default: $PORT, or the first published one]",
+        needs: &["health-http", "health-tcp"],
+        ..Key::new("health-port", Form::Single(|to, text| {
+            store(&mut to.health_port, CheckedPort::parse(text))
+        }))
+    },
+    Key {
+        help: "Count a redirect as healthy, and do not follow it",
+        needs: &["health-http"],
+        ..Key::new("health-accept-redirect", Form::Switch(|to| to.health_accept_redirect = true))
     },
     Key {
         value_name: "DURATION",

@@ -5,7 +5,7 @@ use std::fmt;
 use super::{Definition, values};
 
 /// An agent does not mount a volume over these entries of a sandbox.
-const SANDBOX_ENTRIES: [&str; 3] = ["containers", "stderr", "stdout"];
+pub(super) const SANDBOX_ENTRIES: [&str; 3] = ["containers", "stderr", "stdout"];
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Source {
@@ -96,7 +96,7 @@ fn parse_path(text: &str) -> Result<String, String> {
 }
 
 /// Gives all spellings of a path one form, so that a repeated path is found.
-fn normalized(path: &str) -> Result<String, &'static str> {
+pub(super) fn normalized(path: &str) -> Result<String, &'static str> {
     let names = path.split('/').filter(|name| !matches!(*name, "" | "."));
     let names: Vec<_> = names.collect();
     if names.contains(&"..") || path.contains(char::is_control) {

@@ -1,4 +1,4 @@
-//! `--port` and `--publish`: the agent's ports that a task needs.
+//! `--port`, `--extra-port` and `--publish`: the agent's ports that a task needs.
 
 use std::fmt;
 
@@ -81,10 +81,75 @@ pub fn parse_port(text: &str, spelling: Spelling) -> Result<u16, String> {
     number(text).ok_or_else(|| format!("expected a number from 1 to 65535{hint}"))
 }
 
+/// A value of `extra-port`. `None` stands for any port.
+pub fn parse_extra_port(text: &str) -> Result<Option<u16>, &'static str> {
+    match text {
+        "any" => Ok(None),
+        _ => number(text)
+            .map(Some)
+            .ok_or("expected any, or a number from 1 to 65535"),
+    }
+}
+
+/// The value of `health-port`.
+#[derive(Clone, Copy)]
+pub enum CheckedPort {
+    /// In the task's network.
+    Number(u16),
+    /// The port that the variable `PORT` with this number leads to.
+    Position(usize),
+}
+
+impl CheckedPort {
+    pub fn parse(text: &str) -> Result<Self, &'static str> {
+        let parsed = match text.strip_prefix("PORT") {
+            Some(position) => position.parse().ok().map(Self::Position),
+            None => number(text).map(Self::Number),
+        };
+        parsed.ok_or("expected a number from 1 to 65535, or the name of a variable such as PORT1")
+    }
+}
+
+/// The version of a service depends on this text.
+impl fmt::Display for CheckedPort {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Number(number) => write!(f, "{number}"),
+            Self::Position(position) => write!(f, "PORT{position}"),
+        }
+    }
+}
+
 impl Definition {
-    /// One entry for each port of the agent, that of `--port` first. `None` stands for any port.
+    /// The ports that have the same number in the container. `None` stands for any port.
+    pub fn own_ports(&self) -> impl Iterator<Item = Option<u16>> {
+        self.port.into_iter().chain(self.extra_port.iter().copied())
+    }
+
+    /// Of the ports that `$PORT0`, `$PORT1` and so on lead to.
+    pub fn protocols(&self) -> impl Iterator<Item = Protocol> {
+        let published = self.publish.iter().map(|one| one.protocol);
+        self.own_ports().map(|_| Protocol::Tcp).chain(published)
+    }
+
+    /// What an HTTP or TCP check connects to. `None` if the task has no such port.
+    pub fn checked_port(&self) -> Option<CheckedPort> {
+        match self.health_port {
+            None => {
+                let first = self.protocols().position(|one| one == Protocol::Tcp);
+                first.map(CheckedPort::Position)
+            }
+            Some(CheckedPort::Position(position)) => {
+                let is_tcp = self.protocols().nth(position) == Some(Protocol::Tcp);
+                self.health_port.filter(|_| is_tcp)
+            }
+            number => number,
+        }
+    }
+
+    /// One entry for each port of the agent, the own ports first. `None` stands for any port.
     pub fn port_requests(&self) -> Vec<Option<u16>> {
-        let mut requests = Vec::from_iter(self.port);
+        let mut requests = Vec::from_iter(self.own_ports());
         for published in &self.publish {
             // TCP and UDP can share a port.
             if published.host.is_none() || !requests.contains(&published.host) {
@@ -96,12 +161,5 @@ impl Definition {
 
     pub fn fixed_ports(&self) -> Vec<u16> {
         self.port_requests().into_iter().flatten().collect()
-    }
-
-    /// The first published port that a health check can connect to.
-    pub fn first_tcp_port(&self) -> Option<u16> {
-        let mut published = self.publish.iter();
-        let found = published.find(|one| one.protocol == Protocol::Tcp)?;
-        Some(found.container)
     }
 }

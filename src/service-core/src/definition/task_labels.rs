@@ -10,6 +10,8 @@ use super::version::label;
 /// These two tell a drain which agents can take a replica.
 const ON_LABEL: &str = "mesos.service.on";
 const PORT_LABEL: &str = "mesos.service.port";
+/// Users may also write this one by hand, and then it only informs a drain.
+const UNIQUE_LABEL: &str = "mesos.service.unique";
 
 pub fn check_key(key: &str) -> Result<(), &'static str> {
     if key.is_empty() {
@@ -52,6 +54,7 @@ fn of_replica(replicas: u16, definition: &Definition) -> Vec<Label> {
         label(declared::REPLICAS, replicas),
     ];
     labels.extend(definition.on.iter().map(|one| label(ON_LABEL, one)));
+    labels.extend(definition.unique.iter().map(|one| label(UNIQUE_LABEL, one)));
 
     let ports = definition.fixed_ports().into_iter();
     labels.extend(ports.map(|port| label(PORT_LABEL, port)));

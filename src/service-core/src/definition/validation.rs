@@ -7,6 +7,7 @@ use serde_json::json;
 use stout::names::counted;
 
 use super::keys::{HEALTH_CHECKS, KEYS};
+use super::docker_options::Target;
 use super::{Containerizer, Definition, HealthCheck, Invalid, Protocol, Spelling, uris};
 
 /// The Mesos containerizer passes the command and all variables to its helper as one argument, in
@@ -15,14 +16,21 @@ const MAX_LAUNCH_BYTES: usize = 126 << 10;
 
 type Rule = fn(&Definition, Spelling) -> Result<(), String>;
 
-const RULES: [Rule; 9] = [
+/// The default of the agent's `--sandbox_directory`.
+const DOCKER_SANDBOX: &str = "/mnt/mesos/sandbox";
+
+const RULES: [Rule; 13] = [
+    kind,
     downloads,
     containerizer,
     variables,
     launch_size,
     network,
+    checked_port,
     repeated_ports,
     mounts,
+    config_files,
+    docker_mounts,
     nesting,
     pinning,
 ];
@@ -62,6 +70,11 @@ fn companions(given: &BTreeSet<&str>, spelling: Spelling) -> Result<(), String> 
         return Err(format!("{one} cannot be combined with {other}"));
     }
 
+    if given.contains("pull") && given.contains("no-pull") {
+        let [one, other] = ["pull", "no-pull"].map(|key| spelling.of(key));
+        return Err(format!("{one} cannot be combined with {other}"));
+    }
+
     for key in KEYS.iter().filter(|key| given.contains(key.name)) {
         if !key.needs.is_empty() && !key.needs.iter().any(|other| given.contains(other)) {
             let others: Vec<_> = key.needs.iter().map(|other| spelling.of(other)).collect();
@@ -70,6 +83,17 @@ fn companions(given: &BTreeSet<&str>, spelling: Spelling) -> Result<(), String> 
         }
     }
     Ok(())
+}
+
+/// Some options are only for a service, and one is only for a single task.
+fn kind(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    let (key, kind) = match definition.replicas {
+        None if !definition.unique.is_empty() => ("unique", "a service, with --replicas"),
+        None if definition.surge.is_some() => ("surge", "a service, with --replicas"),
+        Some(_) if definition.time_limit.is_some() => ("time-limit", "a single task"),
+        _ => return Ok(()),
+    };
+    Err(format!("{} is only for {kind}", spelling.of(key)))
 }
 
 fn downloads(definition: &Definition, spelling: Spelling) -> Result<(), String> {
@@ -83,22 +107,17 @@ fn downloads(definition: &Definition, spelling: Spelling) -> Result<(), String> 
 }
 
 fn containerizer(definition: &Definition, spelling: Spelling) -> Result<(), String> {
-    if definition.containerizer != Containerizer::Docker {
-        return Ok(());
-    }
-
-    let [containerizer, image, secret, volume] =
-        ["containerizer", "image", "env-secret", "volume"].map(|key| spelling.of(key));
-    if definition.image.is_none() {
-        return Err(format!("{containerizer} docker needs {image}"));
-    }
-    if !definition.env_secret.is_empty() {
-        return Err(format!(
-            "The Docker containerizer can leave a variable of {secret} empty. \
-             Put the secret into a file on the agents, and use {volume} /DIRECTORY:PATH:ro"
-        ));
-    }
-    Ok(())
+    let [containerizer, image] = ["containerizer", "image"].map(|key| spelling.of(key));
+    let key = match definition.containerizer {
+        Containerizer::Docker if definition.image.is_none() => {
+            return Err(format!("{containerizer} docker needs {image}"));
+        }
+        Containerizer::Mesos if definition.image_user => "image-user",
+        Containerizer::Mesos if definition.privileged => "privileged",
+        Containerizer::Mesos if !definition.docker_option.is_empty() => "docker-option",
+        _ => return Ok(()),
+    };
+    Err(format!("{} needs {containerizer} docker", spelling.of(key)))
 }
 
 fn variables(definition: &Definition, spelling: Spelling) -> Result<(), String> {
@@ -110,6 +129,11 @@ fn variables(definition: &Definition, spelling: Spelling) -> Result<(), String> 
         return Err(format!(
             "{port} sets PORT and PORT0, so {env} cannot. For a fixed port, use {port} NUMBER"
         ));
+    }
+    let mut extra = (1..=definition.extra_port.len()).map(|position| format!("PORT{position}"));
+    if let Some(name) = extra.find(|name| is_set(&name.as_str())) {
+        let extra = spelling.of("extra-port");
+        return Err(format!("{extra} sets {name}, so {env} cannot"));
     }
     match plain.keys().find(|name| secrets.contains_key(*name)) {
         Some(name) => Err(format!("Both {env} and {secret} set {name}")),
@@ -151,21 +175,28 @@ fn network(definition: &Definition, spelling: Spelling) -> Result<(), String> {
         _ => {}
     }
 
-    let [discovery, tcp, http] =
-        ["discovery", "health-tcp", "health-http"].map(|key| spelling.of(key));
     if definition.discovery && !has_port {
+        let discovery = spelling.of("discovery");
         return Err(format!("{discovery} needs {port} or {publish}"));
     }
+    Ok(())
+}
+
+fn checked_port(definition: &Definition, spelling: Spelling) -> Result<(), String> {
     let connects = matches!(
         definition.health,
         Some(HealthCheck::Tcp | HealthCheck::Http(_))
     );
-    if connects && definition.port.is_none() && definition.first_tcp_port().is_none() {
-        return Err(format!(
-            "{tcp} and {http} need {port}, or {publish} with a TCP port"
-        ));
+    if !connects || definition.checked_port().is_some() {
+        return Ok(());
     }
-    Ok(())
+
+    let [tcp, http, checked, port, publish] =
+        ["health-tcp", "health-http", "health-port", "port", "publish"].map(|key| spelling.of(key));
+    Err(match definition.health_port {
+        Some(name) => format!("{checked} names {name}, which is no TCP port of the task"),
+        None => format!("{tcp} and {http} need {port}, or {publish} with a TCP port"),
+    })
 }
 
 fn repeated_ports(definition: &Definition, _: Spelling) -> Result<(), String> {
@@ -175,7 +206,8 @@ fn repeated_ports(definition: &Definition, _: Spelling) -> Result<(), String> {
         return Err(format!("Port {port} of the container is published twice"));
     }
 
-    let own = definition.port.flatten().map(|port| (port, Protocol::Tcp));
+    let own = definition.own_ports().flatten();
+    let own = own.map(|port| (port, Protocol::Tcp));
     let outside = published.filter_map(|one| Some((one.host?, one.protocol)));
     match first_repeated(outside.chain(own)) {
         Some((port, _)) => Err(format!("Port {port} of the agent is used twice")),
@@ -198,6 +230,53 @@ fn mounts(definition: &Definition, spelling: Spelling) -> Result<(), String> {
         Some(path) => Err(format!("Both {uri} and {volume} use '{path}'")),
         None => Ok(()),
     }
+}
+
+fn overlap(one: &str, other: &str) -> bool {
+    Path::new(one).starts_with(other) || Path::new(other).starts_with(one)
+}
+
+/// A file inside a volume would leave an empty mount point among the data.
+fn config_files(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    let [config, volume, uri] = ["config-file", "volume", "uri"].map(|key| spelling.of(key));
+    let downloads = uris::plain_files(&definition.uri);
+    for (position, file) in definition.config_file.iter().enumerate() {
+        let path = &file.path;
+        let mut earlier = definition.config_file[..position].iter();
+        if earlier.any(|other| overlap(path, &other.path)) {
+            return Err(format!("Two {config} options overlap at '{path}'"));
+        }
+        if (definition.volume.iter()).any(|mount| overlap(path, &mount.path)) {
+            return Err(format!("{config} and {volume} overlap at '{path}'"));
+        }
+        if downloads.contains(path) {
+            return Err(format!("Both {config} and {uri} use '{path}'"));
+        }
+    }
+    Ok(())
+}
+
+/// Docker would hide the one with the other, and the task would write where nothing is kept.
+fn docker_mounts(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    let volumes = definition.volume.iter().map(|mount| &mount.path);
+    let own = volumes.chain(definition.config_file.iter().map(|file| &file.path));
+    for option in &definition.docker_option {
+        let Some(target) = option.target() else {
+            continue;
+        };
+        let covered = own.clone().find(|path| match &target {
+            Target::Path(target) => {
+                let path = Path::new(DOCKER_SANDBOX).join(path);
+                overlap(target, &path.to_string_lossy())
+            }
+            Target::Unknown => true,
+        });
+        if let Some(path) = covered {
+            let (key, name) = (spelling.of("docker-option"), &option.name);
+            return Err(format!("{key} {name} may overlap the task's '{path}'"));
+        }
+    }
+    Ok(())
 }
 
 /// Apache's Mesos containerizer mounts the host's directories last, in whatever order a task has them.
@@ -234,11 +313,19 @@ fn pinning(definition: &Definition, spelling: Spelling) -> Result<(), String> {
         ));
     }
     let has_attribute = definition.on.iter().any(|one| one.hostname().is_none());
-    if definition.hosts().len() != definition.replicas() || has_attribute {
+    let is_stopped = definition.replicas() == 0 && !definition.on.is_empty();
+    if has_attribute || !is_stopped && definition.hosts().len() != definition.replicas().max(1) {
         return Err(format!(
             "A task with a persistent volume runs only on that volume's host. \
              Name {} with {on}, one for each task, and no attribute",
-            counted(definition.replicas(), "host")
+            counted(definition.replicas().max(1), "host")
+        ));
+    }
+    if !definition.unique.is_empty() || definition.surge > Some(0) {
+        let [unique, surge] = ["unique", "surge"].map(|key| spelling.of(key));
+        return Err(format!(
+            "With a persistent volume, each host of {on} runs one replica, which an update stops \
+             first. Remove {unique} and {surge}"
         ));
     }
     Ok(())

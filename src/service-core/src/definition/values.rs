@@ -5,6 +5,7 @@ use std::time::Duration;
 
 pub const MAX_NAME_LENGTH: usize = 63;
 const MAX_GRACE_PERIOD: Duration = Duration::from_secs(7 * 86_400);
+const MAX_TIME_LIMIT: Duration = Duration::from_secs(365 * 86_400);
 /// Linux starts no program with an argument, or a `NAME=VALUE`, of this many bytes.
 const MAX_WORD_BYTES: usize = 131_072;
 
@@ -121,6 +122,15 @@ pub fn positive_duration(text: &str) -> Result<Duration, String> {
     let duration = stout::spans::duration(text)?;
     if duration.is_zero() {
         return Err("it must be longer than 0".to_owned());
+    }
+    Ok(duration)
+}
+
+/// The protocol has it in nanoseconds, which end at 292 years.
+pub fn time_limit(text: &str) -> Result<Duration, String> {
+    let duration = positive_duration(text)?;
+    if duration > MAX_TIME_LIMIT {
+        return Err("it must be at most 365 days".to_owned());
     }
     Ok(duration)
 }

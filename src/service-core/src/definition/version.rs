@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 
 use super::{Containerizer, Definition, HealthCheck};
 
+pub const SURGE_LABEL: &str = "mesos.run-surge";
+
 pub fn label(key: &str, value: impl ToString) -> Label {
     Label {
         key: key.to_owned(),
@@ -71,6 +73,7 @@ pub fn labels(definition: &Definition) -> Vec<Label> {
         ),
     ];
     values.extend(container_values(definition));
+    values.extend(further_values(definition));
     values.retain(|(_, value)| !value.is_null());
 
     let labels = values.into_iter().map(|(option, value)| {
@@ -85,18 +88,12 @@ fn container_values(definition: &Definition) -> [(&'static str, Value); 8] {
     let is_docker = definition.containerizer == Containerizer::Docker;
     let published: Vec<_> = definition.publish.iter().map(ToString::to_string).collect();
     let mounts: BTreeSet<_> = definition.volume.iter().map(ToString::to_string).collect();
-    let unless_empty = |value: Value| {
-        let is_empty = value == json!([]) || value == json!({});
-        if is_empty { Value::Null } else { value }
-    };
 
     [
         ("containerizer", json!(is_docker.then_some("docker"))),
         // Otherwise a takeover without `--user` would silently launch as the image's user.
-        (
-            "user",
-            json!(definition.user.as_ref().filter(|_| is_docker)),
-        ),
+        // `image-user` needs no label of its own, because it only removes this one.
+        ("user", json!(definition.docker_user())),
         ("network", json!(definition.network())),
         ("publish", unless_empty(json!(published))),
         ("discovery", json!(definition.discovery.then_some(true))),
@@ -104,6 +101,38 @@ fn container_values(definition: &Definition) -> [(&'static str, Value); 8] {
         ("label", unless_empty(json!(definition.label))),
         ("env-secret", unless_empty(json!(definition.env_secret))),
     ]
+}
+
+/// Each is null unless its option is given.
+fn further_values(definition: &Definition) -> [(&'static str, Value); 9] {
+    let switch = |is_on: bool| json!(is_on.then_some(true));
+    let options = definition.docker_option.iter().map(ToString::to_string);
+    let files = definition.config_file.iter();
+    let files = files.map(|file| json!([file.path, file.content]));
+    let checked_port = definition.health_port.map(|port| port.to_string());
+    let accepts_redirect = switch(definition.health_accept_redirect);
+
+    [
+        ("unique", unless_empty(json!(definition.unique))),
+        ("no-pull", switch(definition.no_pull)),
+        ("privileged", switch(definition.privileged)),
+        ("docker-option", unless_empty(options.collect())),
+        ("config-file", unless_empty(files.collect())),
+        ("extra-port", unless_empty(json!(definition.extra_port))),
+        ("unreserved", switch(definition.unreserved)),
+        ("health-port", json!(checked_port)),
+        ("health-accept-redirect", accepts_redirect),
+    ]
+}
+
+fn unless_empty(value: Value) -> Value {
+    let is_empty = value == json!([]) || value == json!({});
+    if is_empty { Value::Null } else { value }
+}
+
+/// `surge` is no part of the version, so a change of it replaces no replica.
+pub fn surge_label(definition: &Definition) -> Option<Label> {
+    (definition.surge() != 1).then(|| label(SURGE_LABEL, definition.surge()))
 }
 
 pub fn of_definition(definition: &Definition) -> String {
@@ -117,7 +146,7 @@ pub fn of_definition(definition: &Definition) -> String {
 impl Definition {
     /// Covers all that the definition says. ZooKeeper stores it, so it must never change.
     pub fn hash(&self) -> String {
-        let labels = labels(self).into_iter();
+        let labels = labels(self).into_iter().chain(surge_label(self));
         let mut labels: Vec<_> = labels.map(|label| (label.key, label.value)).collect();
         labels.sort();
 
@@ -149,6 +178,20 @@ mod tests {
             ("--containerizer docker --user shop", true),
             ("--containerizer docker -p 80", true),
             ("--containerizer docker -p 80/tcp --network bridge", false),
+            ("--containerizer docker --user shop --image-user", false),
+            ("--containerizer docker --privileged", true),
+            ("--containerizer docker --docker-option init", true),
+            ("--containerizer docker --docker-option init=true", false),
+            ("--surge 0", false),
+            ("--unique rack --unique hostname", true),
+            ("--unique hostname --unique rack", false),
+            ("--no-pull", true),
+            ("--unreserved", true),
+            ("--extra-port any", true),
+            ("--health-port PORT1", true),
+            ("--health-accept-redirect", true),
+            ("--config-file a:b", true),
+            ("--config-file other:b", false),
             ("--network web", true),
             ("--discovery", true),
             ("--endpoint-env", true),

@@ -5,6 +5,7 @@ use stout::names::counted;
 
 use super::rules::{self, Found, Record, State};
 use crate::Definition;
+use crate::definition::version::SURGE_LABEL;
 use crate::lists::{Framework, Lists};
 use crate::takeover::{self, Permissions, Refusal};
 use crate::volume_claims::{self, Claims};
@@ -19,7 +20,7 @@ pub struct Comparison<'a> {
     pub framework: Option<&'a Framework>,
     /// The task options that differ. The labels have only hashes, so no value is known.
     changed_keys: Vec<String>,
-    /// How the number of replicas or their hosts differ.
+    /// How the number of replicas, their hosts or the surge differ.
     scale: Option<String>,
     /// The volumes that the service would no longer use.
     left_behind: Claims,
@@ -174,6 +175,11 @@ fn scale(definition: &Definition, framework: &Framework) -> Option<String> {
         return Some(format!("replicas from {before} to {after}"));
     }
 
-    let is_moved = volume_claims::claims(definition) != volume_claims::listed(framework);
-    is_moved.then(|| "the volumes' hosts".to_owned())
+    if volume_claims::claims(definition) != volume_claims::listed(framework) {
+        return Some("the volumes' hosts".to_owned());
+    }
+
+    let before = framework.label_values(SURGE_LABEL).next().unwrap_or("1");
+    let after = definition.surge().to_string();
+    (before != after).then(|| format!("surge from {before} to {after}"))
 }

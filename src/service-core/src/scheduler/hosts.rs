@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use proto::mesos::v1::Offer;
 
-use super::{Effect, Scheduler, Task};
+use super::{Effect, Goal, Scheduler, Task};
 use crate::capacity::Agents;
 use crate::placement::LIST_INTERVAL;
 
@@ -19,9 +19,10 @@ impl Scheduler {
         self.definition().is_pinned()
     }
 
-    /// Empty unless the service is pinned. A replica that is stopping still occupies its host.
+    /// Empty unless the service is pinned and not stopped. A replica that is stopping still
+    /// occupies its host.
     pub(super) fn vacant_hosts(&self) -> BTreeSet<&str> {
-        if !self.is_pinned() {
+        if !self.is_pinned() || self.goal == Goal::Replicas(0) {
             return BTreeSet::new();
         }
 
@@ -50,10 +51,11 @@ impl Scheduler {
         }
     }
 
-    /// Until a replica's host is known, that host looks vacant.
+    /// Until a replica's host is known, that host looks vacant. `--unique` needs the same list.
     pub(super) fn ask_for_hostnames(&mut self) {
         let is_unknown = self.tasks.values().any(|task| task.hostname.is_none());
-        if is_unknown && !self.vacant_hosts().is_empty() && self.now >= self.next_hostname_list {
+        let is_needed = is_unknown && !self.vacant_hosts().is_empty() || self.has_unknown_site();
+        if is_needed && self.now >= self.next_hostname_list {
             self.next_hostname_list = self.now + LIST_INTERVAL;
             self.effects.push(Effect::ListAgents);
         }

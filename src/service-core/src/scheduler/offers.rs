@@ -6,6 +6,7 @@ use super::{Effect, Goal, Phase, Report, Scheduler, SmallOffer, Task, Update};
 use crate::capacity::{Agents, Capacity};
 use crate::definition::constraints;
 use crate::placement::{Counts, Demand, Launch};
+use crate::sites::Site;
 use crate::template::ports_of;
 
 impl Scheduler {
@@ -16,7 +17,13 @@ impl Scheduler {
         for offer in offers {
             self.learn_hostname(&offer.agent_id.value, &offer.hostname);
             self.is_offered_gpus |= offer.resources.iter().any(|one| one.name == "gpus");
-            if !constraints::allow_offer(&template.definition.on, &offer) {
+            let site = Site::offered(&offer);
+            if self.uses_sites() {
+                self.learn_site(offer.agent_id.value.clone(), &site);
+            }
+            if !constraints::allow_offer(&template.definition.on, &offer)
+                || !site.has_all(&template.definition.unique)
+            {
                 self.allowed_agents.remove(&offer.agent_id.value);
                 unfit.push(offer.id);
                 continue;
@@ -34,6 +41,9 @@ impl Scheduler {
             }
         }
 
+        if !template.definition.unique.is_empty() {
+            self.decline_occupied_sites(&mut fitting);
+        }
         let mut demand = self.demand();
         if self.is_pinned() {
             let occupied = self.remove_offers_of_occupied_hosts(&mut fitting);
@@ -49,6 +59,10 @@ impl Scheduler {
             .place(self.now, &template, &mut fitting, demand)
         {
             self.launch(launch);
+        }
+        // A launch may have taken the site of another offer.
+        if !template.definition.unique.is_empty() {
+            self.decline_occupied_sites(&mut fitting);
         }
 
         if !unfit.is_empty() {
@@ -90,7 +104,7 @@ impl Scheduler {
         let wants_offers = self.launchable() > 0;
         // An offer that was too small for one version may fit another, and REVIVE brings it back.
         let version = self.next_template().version.clone();
-        let seeks_other = wants_offers && version != self.sought_version;
+        let seeks_other = wants_offers && (self.take_freed_site() || version != self.sought_version);
         if wants_offers != self.wants_offers || seeks_other {
             self.sought_version = version;
             self.wants_offers = wants_offers;
@@ -119,8 +133,10 @@ impl Scheduler {
             _ if !self.placement.backoff.remaining(self.now).is_zero() => 0,
             Goal::Once => usize::from(self.tasks.is_empty()),
             Goal::Replicas(_) if self.is_pinned() => self.vacant_hosts().len(),
-            Goal::Replicas(wanted) if self.wants_extra_replica(wanted) => 1,
-            Goal::Replicas(wanted) => wanted.saturating_sub(self.live().count()),
+            Goal::Replicas(wanted) => {
+                let present = self.live().count() + self.old_ones_to_await() - self.duplicates();
+                self.extra_replicas(wanted).max(wanted.saturating_sub(present))
+            }
             Goal::Stop => 0,
         }
     }
@@ -161,9 +177,8 @@ impl Scheduler {
                 *room = self.capacity_without(room, task);
             }
         }
-        let slots = soon
-            .into_iter()
-            .map(|(id, room)| (id, room.slots(self.definition())));
+        let places = self.places(&soon, None);
+        let slots = places.map(|(id, room)| (id.clone(), room.slots(self.definition())));
         let slots = slots.collect();
 
         self.placement.set_slots(self.now, slots);

@@ -7,6 +7,7 @@ use super::confirmation::SETTLE_TIME;
 use super::offers::count_by_agent;
 use super::{Effect, Phase, Report, Scheduler, Task, Update};
 use crate::capacity::{Agents, is_active};
+use crate::sites::Site;
 
 impl Scheduler {
     pub(super) fn has_surplus(&self, wanted: usize) -> bool {
@@ -17,7 +18,7 @@ impl Scheduler {
 
     pub(super) fn remove_surplus(&mut self, wanted: usize, agents: &Agents) {
         let Some(kept) = self.choose_kept(wanted, agents) else {
-            return self.remove_useless_surplus(wanted, agents);
+            return self.remove_useless_surplus(wanted + self.duplicates(), agents);
         };
 
         let extra = self.tasks.values().filter(|task| !kept.contains(&task.id));
@@ -33,13 +34,13 @@ impl Scheduler {
     /// An unhealthy new replica stalls an update, which must not hold up a scale-down.
     pub(super) fn has_sick_surplus_in_update(&self, wanted: usize) -> bool {
         self.update == Update::Rolling
-            && self.live().count() > wanted + 1
+            && self.live().count() > wanted + self.definition().surge()
             && self.useless().any(|task| task.healthy == Some(false))
     }
 
-    /// One extra replica belongs to the update.
+    /// Some extra replicas belong to the update.
     pub(super) fn remove_surplus_in_update(&mut self, wanted: usize, agents: &Agents) {
-        self.remove_useless_surplus(wanted + 1, agents);
+        self.remove_useless_surplus(wanted + self.definition().surge(), agents);
     }
 
     /// The replicas that can go without taking anything from the service's users.
@@ -83,8 +84,9 @@ impl Scheduler {
         }
     }
 
-    /// The IDs of `wanted` healthy replicas: of the preferred version, then on as many agents as
-    /// possible, and otherwise the longest healthy.
+    /// The IDs of `wanted` healthy replicas: at different sites, of the preferred version, then on
+    /// as many agents as possible, and otherwise the longest healthy. For each duplicate among
+    /// them, a replica that may replace it is kept too.
     fn choose_kept(&self, wanted: usize, agents: &Agents) -> Option<BTreeSet<String>> {
         let mut candidates: Vec<_> = self
             .live()
@@ -100,19 +102,27 @@ impl Scheduler {
         }
 
         let mut load = BTreeMap::new();
+        let mut taken = Site::default();
         let mut ranked = Vec::new();
         for task in candidates {
             let position_on_agent = load.entry(&task.agent).or_insert(0);
             *position_on_agent += 1;
-            ranked.push((*position_on_agent, task));
+            let is_duplicate = !self.is_old(&task.id) && !taken.take(&self.site_of(task));
+            ranked.push((is_duplicate, *position_on_agent, task));
         }
-        ranked.sort_by_key(|(position, task)| (!self.is_preferred(task), *position));
+        ranked.sort_by_key(|(is_duplicate, position, task)| {
+            (*is_duplicate, !self.is_preferred(task), *position)
+        });
 
         let kept = ranked.get(..wanted)?;
-        let is_settled = kept
-            .iter()
-            .all(|(_, task)| self.now >= task.changed_at + SETTLE_TIME);
-        is_settled.then(|| kept.iter().map(|(_, task)| task.id.clone()).collect())
+        if (kept.iter()).any(|(.., task)| self.now < task.changed_at + SETTLE_TIME) {
+            return None;
+        }
+        let duplicates = kept.iter().filter(|(is_duplicate, ..)| *is_duplicate);
+        let current = self.live().filter(|task| !self.is_old(&task.id));
+        let successors = current.filter(|task| taken.take(&self.site_of(task)));
+        let all = (kept.iter().map(|(.., task)| *task)).chain(successors.take(duplicates.count()));
+        Some(all.map(|task| task.id.clone()).collect())
     }
 
     fn is_preferred(&self, task: &Task) -> bool {

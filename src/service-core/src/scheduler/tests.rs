@@ -1,5 +1,6 @@
 //! Runs the scheduler against a model of a cluster, in scripted scenarios and under seeded faults.
 
+mod control;
 mod model;
 mod updates;
 mod volumes;

@@ -1,4 +1,4 @@
-//! `--update`: replaces the replicas of other versions, one at a time.
+//! `--update`: replaces the replicas of other versions, with at most `--surge` extra ones.
 //!
 //! ```text
 //!          an old replica is seen            a new replica fails
@@ -95,13 +95,45 @@ impl Scheduler {
             })
     }
 
-    /// A new replica starts before the old one stops, if it finds room.
-    pub(super) fn wants_extra_replica(&self, wanted: usize) -> bool {
-        self.tasks.len() == wanted && self.has_replicas_to_replace() && self.is_stable(wanted)
+    /// How many new replicas may start now, before old ones stop.
+    pub(super) fn extra_replicas(&self, wanted: usize) -> usize {
+        let surge = self.definition().surge();
+        if surge == 0 || self.tasks.len() < wanted || !self.has_replicas_to_replace() {
+            return 0;
+        }
+
+        let new = || self.live().filter(|task| !self.is_old(&task.id));
+        let is_proven =
+            |task: &Task| self.is_healthy(task) && self.now >= task.changed_at + STABLE_AFTER;
+        // A version that never works gets one launch, however large the surge is.
+        if surge > 1 && new().any(is_proven) && new().all(|task| task.healthy != Some(false)) {
+            let allowed = (wanted + surge).saturating_sub(self.tasks.len());
+            return allowed.min(wanted.saturating_sub(new().count()));
+        }
+        usize::from(wanted > 0 && self.tasks.len() == wanted && self.is_stable(wanted))
+    }
+
+    /// With a surge of 0, the successor of an old replica starts only when that has ended.
+    pub(super) fn old_ones_to_await(&self) -> usize {
+        let awaited = self.tasks.values().filter(|task| {
+            self.definition().surge() == 0 && task.phase == Phase::Stopping && self.is_old(&task.id)
+        });
+        awaited.count()
     }
 
     /// Requires [`Scheduler::is_stable`]. `agents` is the result of a confirmation.
-    pub(super) fn kill_old_replica(&mut self, wanted: usize, agents: &Agents) {
+    pub(super) fn kill_old_replicas(&mut self, wanted: usize, agents: &Agents) {
+        let extra = self.tasks.len() - wanted;
+        for _ in 0..extra.min(self.definition().surge()).max(1) {
+            let live = self.live().count();
+            self.kill_old_replica(wanted, agents);
+            if self.live().count() == live || !self.has_replicas_to_replace() {
+                break;
+            }
+        }
+    }
+
+    fn kill_old_replica(&mut self, wanted: usize, agents: &Agents) {
         let needs_room = self.tasks.len() == wanted || self.is_pinned();
         if !self
             .live()
@@ -110,16 +142,13 @@ impl Scheduler {
             return self.report_inactive_agent(agents);
         }
 
-        if needs_room
+        let place = self.places(agents, None).next();
+        if let Some((agent, hostname)) = place.map(|(id, room)| (id.clone(), room.hostname.clone()))
+            && needs_room
             && !self.is_pinned()
-            && let Some((agent, room)) = agents
-                .iter()
-                .find(|(_, room)| room.slots(self.definition()) > 0)
+            && self.definition().surge() > 0
         {
-            return self.report_wait(
-                agent.clone(),
-                Report::UpdateAwaitsOffer(room.hostname.clone()),
-            );
+            return self.report_wait(agent, Report::UpdateAwaitsOffer(hostname));
         }
 
         // Without room for an extra replica, an old one must stop first, so the service is one short.
@@ -136,7 +165,7 @@ impl Scheduler {
                 if self.is_pinned() {
                     self.has_successor(task, agents)
                 } else if needs_room {
-                    self.makes_room(task, agents)
+                    self.places(agents, Some(task)).next().is_some()
                 } else {
                     !self.serves_alone(task, agents)
                 }
@@ -171,9 +200,8 @@ impl Scheduler {
     fn choose_victim(&self, candidates: Vec<&Task>, agents: &Agents) -> Option<String> {
         let all = count_by_agent(self.live());
         let new = count_by_agent(self.live().filter(|task| !self.is_old(&task.id)));
-        let fewest_new_with_room = agents
-            .iter()
-            .filter(|(_, room)| room.slots(self.definition()) > 0)
+        let fewest_new_with_room = self
+            .places(agents, None)
             .map(|(agent, _)| new.get(agent).copied().unwrap_or(0))
             .fold(usize::MAX, usize::min);
 

@@ -18,20 +18,19 @@ pub fn ports_of(resources: &[Resource]) -> Vec<u64> {
     ranges.map(|range| range.begin).collect()
 }
 
-/// The port of `--port` comes first, and has the same number in the container.
+/// The own ports come first, and have the same numbers in the container.
 pub fn mappings(definition: &Definition, ports: &[u64]) -> Vec<Mapping> {
     let requests = std::iter::zip(definition.port_requests(), ports);
     let mut chosen = requests.filter_map(|(fixed, port)| fixed.is_none().then_some(*port as u32));
     let mut host_port = |fixed: Option<u16>| fixed.map(u32::from).or_else(|| chosen.next());
 
-    let own = definition
-        .port
-        .and_then(&mut host_port)
-        .map(|port| Mapping {
-            host: port,
-            container: port,
-            protocol: Protocol::Tcp,
-        });
+    let own = definition.own_ports().filter_map(&mut host_port);
+    let own = own.map(|port| Mapping {
+        host: port,
+        container: port,
+        protocol: Protocol::Tcp,
+    });
+    let own: Vec<_> = own.collect();
     let published = definition.publish.iter().filter_map(|published| {
         Some(Mapping {
             host: host_port(published.host)?,

@@ -30,6 +30,13 @@ pub fn info(
         .into_iter()
         .filter_map(|mount| volume_of(mount, definition.containerizer))
         .collect();
+    let files = definition.config_file.iter().enumerate();
+    for (position, file) in files.filter(|(_, file)| !file.is_in_sandbox()) {
+        let name = file.sandbox_name(position);
+        let source = (name.clone(), in_sandbox(name));
+        let volume = mounted(source, &file.path, volume::Mode::Ro, definition.containerizer);
+        info.volumes.push(volume);
+    }
 
     let is_needed =
         definition.image.is_some() || definition.network().is_some() || !info.volumes.is_empty();
@@ -80,31 +87,38 @@ fn for_docker(definition: &Definition, ports: &[Mapping], asks_registry: bool) -
         protocol: Some(mapping.protocol.name().to_owned()),
     });
 
-    // Docker ignores the framework's user, and would pass the program to the image's entrypoint.
-    let parameters = [
-        ("user", definition.user.as_deref()),
-        ("entrypoint", definition.program()),
-    ];
-    let parameters = parameters.into_iter().filter_map(|(key, value)| {
-        Some(Parameter {
-            key: key.to_owned(),
-            value: value?.to_owned(),
-        })
-    });
-
     ContainerInfo {
         r#type: Type::Docker.into(),
         docker: Some(DockerInfo {
             image: definition.image.clone().unwrap_or_default(),
             network: Some(network.into()),
             port_mappings: port_mappings.collect(),
-            parameters: parameters.collect(),
+            parameters: parameters(definition),
+            privileged: definition.privileged.then_some(true),
             force_pull_image: asks_registry.then_some(true),
             ..DockerInfo::default()
         }),
         network_infos: Vec::from_iter(network_info),
         ..ContainerInfo::default()
     }
+}
+
+fn parameters(definition: &Definition) -> Vec<Parameter> {
+    let has_secrets = !definition.env_secret.is_empty();
+    let own = [
+        // Docker ignores the framework's user, and would pass the program to the entrypoint.
+        ("user", definition.docker_user()),
+        ("entrypoint", definition.program()),
+        (stout::mesos_run::SECRETS_GUARD, has_secrets.then_some("true")),
+    ];
+    let own = own.into_iter().filter_map(|(key, value)| Some((key, value?)));
+    let passed = definition.docker_option.iter();
+    let all = own.chain(passed.map(|option| (&*option.name, &*option.value)));
+    let parameters = all.map(|(key, value)| Parameter {
+        key: key.to_owned(),
+        value: value.to_owned(),
+    });
+    parameters.collect()
 }
 
 fn named_network(name: &str) -> NetworkInfo {
@@ -119,7 +133,7 @@ fn named_network(name: &str) -> NetworkInfo {
 /// Each containerizer gets the form that it cannot skip. Docker ignores a `source` of these types.
 /// The isolator `filesystem/shared` refuses one, but would turn a `host_path` into a new directory.
 fn volume_of(mount: &Mount, containerizer: Containerizer) -> Option<Volume> {
-    let (path, source) = match &mount.source {
+    let source = match &mount.source {
         Source::Persistent(_) if mount.is_in_sandbox() => return None,
         Source::Persistent(id) => {
             let name = sandbox_name(mount, id);
@@ -128,20 +142,30 @@ fn volume_of(mount: &Mount, containerizer: Containerizer) -> Option<Volume> {
         Source::Host(path) => (path.clone(), on_host(path.clone())),
     };
 
+    let mode = match mount.is_read_only {
+        true => volume::Mode::Ro,
+        false => volume::Mode::Rw,
+    };
+    Some(mounted(source, &mount.path, mode, containerizer))
+}
+
+/// The source has Docker's form, and that of the Mesos containerizer.
+fn mounted(
+    (path, source): (String, volume::Source),
+    target: &str,
+    mode: volume::Mode,
+    containerizer: Containerizer,
+) -> Volume {
     let mut volume = Volume {
-        container_path: mount.path.clone(),
+        container_path: target.to_owned(),
+        mode: mode.into(),
         ..Volume::default()
     };
-    volume.set_mode(if mount.is_read_only {
-        volume::Mode::Ro
-    } else {
-        volume::Mode::Rw
-    });
     match containerizer {
         Containerizer::Docker => volume.host_path = Some(path),
         Containerizer::Mesos => volume.source = Some(source),
     }
-    Some(volume)
+    volume
 }
 
 fn in_sandbox(path: String) -> volume::Source {

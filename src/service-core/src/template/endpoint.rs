@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::allocation::Mapping;
 use crate::definition::Definition;
 
-/// Without `--endpoint-env`, only `--port` sets any: some images listen on `$HOST` and `$PORT`,
+/// Without `--endpoint-env`, only the own ports set any: some images listen on `$HOST` and `$PORT`,
 /// which must not change when a port is published.
 pub fn variables(
     definition: &Definition,
@@ -20,6 +20,8 @@ pub fn variables(
     {
         values.extend(["PORT", "PORT0"].map(|name| (name.to_owned(), first.clone())));
     }
+    let own = ports.iter().take(definition.own_ports().count());
+    values.extend((own.enumerate()).map(|(index, port)| (format!("PORT{index}"), port.clone())));
     if !definition.endpoint_env {
         return values;
     }

@@ -221,7 +221,11 @@ impl Simulation {
         match kind {
             0..4 => (table.release, table.is_broken) = (world.serial(), kind >= 2),
             4 => *table = self.commits[world.below(self.commits.len())][index],
-            5 | 6 => table.replicas = world.random_scale(table.name),
+            5 | 6 => {
+                table.replicas = world.random_scale(table.name);
+                table.is_stopped = world.one_in(3);
+                table.surge = world.pick(&[0, 1, 1, 3]);
+            }
             _ if table.name == DB => table.move_to_other_hosts(),
             _ => {}
         }

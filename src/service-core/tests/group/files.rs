@@ -22,6 +22,11 @@ pub struct Table {
     /// `db` runs on this agent and, with two replicas, on the next. It is 0 or 2, so a change of
     /// the scale keeps a volume, and a change of this keeps none.
     pub first_host: usize,
+    /// It has a count of 0, and keeps the hosts of `replicas`.
+    pub is_stopped: bool,
+    /// These two are only for `web`.
+    pub is_unique: bool,
+    pub surge: usize,
 }
 
 /// Each service has its own role, and resources that are reserved for it.
@@ -39,9 +44,16 @@ impl Table {
             name: role_of(&definition.name),
             release: definition.command[1].parse().unwrap(),
             is_broken: definition.command[0] == BROKEN,
-            replicas: definition.replicas(),
+            replicas: definition.replicas().max(definition.hosts().len()),
+            is_stopped: definition.replicas() == 0,
+            is_unique: !definition.unique.is_empty(),
+            surge: definition.surge(),
             first_host: 2 * usize::from(definition.hosts().contains(&*hostname(2))),
         }
+    }
+
+    pub fn wanted(&self) -> usize {
+        if self.is_stopped { 0 } else { self.replicas }
     }
 
     pub fn hosts(&self) -> std::ops::Range<usize> {
@@ -57,7 +69,7 @@ impl Table {
     }
 
     fn toml(&self) -> String {
-        let (name, replicas, release) = (self.name, self.replicas, self.release);
+        let (name, replicas, release) = (self.name, self.wanted(), self.release);
         let mut text = format!(
             "[{name}]\nuser = 'nobody'\nrole = '{name}'\nreplicas = {replicas}\n\
              health-cmd = 'true'\ncommand = ['{}', '{release}']\n",
@@ -66,6 +78,9 @@ impl Table {
         if name == DB {
             let hosts: Vec<_> = self.hosts().map(hostname).collect();
             text += &format!("volume = ['{VOLUME}:/db']\non = {hosts:?}\n");
+        } else {
+            text += &format!("surge = {}\n", self.surge);
+            text += ["", "unique = 'hostname'\n"][usize::from(self.is_unique)];
         }
         text
     }
@@ -74,11 +89,12 @@ impl Table {
 impl fmt::Debug for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (name, program, release) = (self.name, self.program(), self.release);
-        write!(f, "{} x {name} '{program} {release}'", self.replicas)?;
+        write!(f, "{} x {name} '{program} {release}'", self.wanted())?;
         if name == DB {
-            write!(f, " from {}", hostname(self.first_host))?;
+            write!(f, " from {}", hostname(self.first_host))
+        } else {
+            write!(f, " with surge {}, unique {}", self.surge, self.is_unique)
         }
-        Ok(())
     }
 }
 

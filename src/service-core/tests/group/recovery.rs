@@ -183,7 +183,9 @@ impl World {
             let is_good = one.serving_since.is_some() && one.fails_at.is_none();
             is_good && is_known && self.serving(one.version()).any(is_elsewhere)
         })?;
-        let has_spare_agent = self.slots * (AGENTS - 1) >= facts.applied?.replicas;
+        let applied = facts.applied?;
+        let slots = if applied.is_unique { 1 } else { self.slots };
+        let has_spare_agent = slots * (AGENTS - 1) >= applied.replicas;
         let (id, agent) = (self.replicas[index].id.clone(), self.replicas[index].agent);
         let version = self.replicas[index].version().to_owned();
         let count = self.serving(&version).count();
@@ -206,6 +208,11 @@ impl World {
         Some((version, count))
     }
 
+    fn has_shared_host(&self, name: &str) -> bool {
+        let mut hosts = std::collections::BTreeSet::new();
+        !self.replicas_of(name).all(|one| hosts.insert(one.agent))
+    }
+
     /// What keeps the service from being as its table says.
     fn defect(&self, table: &Table, version: &str) -> Option<&'static str> {
         let name = table.name;
@@ -222,7 +229,7 @@ impl World {
         if connected.next().is_some() || replicas().any(|one| one.framework.id != framework.info.id)
         {
             Some("it has two frameworks")
-        } else if replicas().count() != table.replicas {
+        } else if replicas().count() != table.wanted() {
             Some("it has too many or too few replicas")
         } else if !replicas().all(|one| one.is_healthy() && one.fails_at.is_none()) {
             Some("a replica is not healthy")
@@ -230,6 +237,8 @@ impl World {
             Some("an old replica remains")
         } else if name == DB && replicas().any(|one| !table.hosts().contains(&one.agent)) {
             Some("a replica is on a host that is not named")
+        } else if table.is_unique && !may_be_old && self.has_shared_host(name) {
+            Some("two replicas share a host")
         } else if !framework.is_suppressed || self.has_offers() {
             Some("it still gets offers")
         } else {

@@ -63,6 +63,9 @@ pub enum Command {
     Diff {
         /// A service file, or a directory of them
         path: PathBuf,
+        /// Only these services [default: all in the files]
+        #[arg(value_name = "SERVICE")]
+        names: Vec<String>,
         /// First wait until these definitions run and are healthy, at most for this long [default: 10m]
         #[arg(long, value_name = "DURATION", require_equals = true, value_parser = time::duration)]
         wait: Option<Option<Duration>>,
@@ -94,6 +97,10 @@ impl From<outcomes::Service> for Service {
     fn from(summary: outcomes::Service) -> Self {
         let expected = summary.wanted.unwrap_or(summary.replicas);
         let state = match (summary.problems.is_empty(), summary.replicas) {
+            (_, replicas) if is_told_to_stop(&summary) => match replicas + summary.lingering {
+                0 => "stopped",
+                _ => "stopping",
+            },
             (true, _) if summary.healthy < expected.max(summary.replicas) => "starting",
             (true, 0) => "completed",
             (true, _) => "healthy",
@@ -109,6 +116,11 @@ impl From<outcomes::Service> for Service {
     }
 }
 
+/// Another framework declares a count of 0 to remove its service.
+fn is_told_to_stop(summary: &outcomes::Service) -> bool {
+    summary.wanted == Some(0) && summary.runner.is_some()
+}
+
 impl Named for Service {
     const NOUN: &str = "service";
     fn id(&self) -> &str {
@@ -118,7 +130,10 @@ impl Named for Service {
         &self.summary.name
     }
     fn is_current(&self) -> bool {
-        self.summary.replicas > 0 || self.expected() > 0 || !self.summary.problems.is_empty()
+        self.summary.replicas > 0
+            || self.expected() > 0
+            || !self.summary.problems.is_empty()
+            || is_told_to_stop(&self.summary)
     }
     fn detail(&self) -> String {
         let state = self.state_in_words();
@@ -216,8 +231,9 @@ impl Command {
                 show(&cluster, &id, None).await?;
                 result
             }
-            Self::Diff { path, wait } => {
-                diff::run(&path, wait.map(|limit| limit.unwrap_or(DIFF_WAIT)), options).await
+            Self::Diff { path, names, wait } => {
+                let wait = wait.map(|limit| limit.unwrap_or(DIFF_WAIT));
+                diff::run(&path, &names, wait, options).await
             }
             Self::Import(arguments) => import::run(&arguments, options.output),
             Self::Reload { control } => {

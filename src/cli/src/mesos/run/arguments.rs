@@ -10,6 +10,7 @@ use service_core::Definition;
 use service_core::definition::keys::{BareName, COMMAND, Form, KEYS, Key};
 use service_core::definition::{Builder, Given, Invalid, Spelling, values};
 
+use super::{config_files, directory};
 use crate::mesos::Failure;
 
 pub const EPILOGUE: &str = "\
@@ -29,6 +30,9 @@ With a volume of 'mesos volume create':
 
 All services of a file or directory:
   mesos run --file services.toml
+
+One command with the image, variables and files of such a service:
+  mesos run --from services.toml --service web --time-limit 10m -- ./migrate
 
 Without --replicas, it prints the task's output and returns its exit status,
 or 125 if the task has none. Ctrl-C kills the task.
@@ -51,7 +55,7 @@ pub struct Arguments {
     name: Option<String>,
     #[command(flatten)]
     task: TaskOptions,
-    /// Replace replicas that have other options, one at a time
+    /// Replace replicas that have other options
     #[arg(long, requires = "replicas")]
     pub update: bool,
     /// Take the service over from a process that still seems connected
@@ -60,6 +64,16 @@ pub struct Arguments {
     /// Also print the task's states and the executor's log
     #[arg(long, conflicts_with = "replicas")]
     pub verbose: bool,
+    /// Run one task with the image, variables and files of a service in this file or directory
+    #[arg(long, value_name = "PATH", requires = "service", help_heading = FILES)]
+    #[arg(conflicts_with = "replicas")]
+    from: Option<PathBuf>,
+    /// The service of --from
+    #[arg(long, value_name = "NAME", requires = "from", help_heading = FILES)]
+    service: Option<String>,
+    /// Leave out that service's persistent volumes
+    #[arg(long, requires = "from", help_heading = FILES)]
+    no_persistent_volumes: bool,
     /// Run all services of this TOML file or directory. SIGHUP reloads it
     #[arg(long, value_name = "PATH", help_heading = FILES)]
     pub file: Option<PathBuf>,
@@ -84,29 +98,52 @@ fn exclude_files(option: Arg) -> Arg {
 }
 
 impl Arguments {
+    /// The definition that `--from` and `--service` name.
+    pub fn service(&self) -> Result<Option<Definition>, Failure> {
+        let (Some(path), Some(name)) = (&self.from, &self.service) else {
+            return Ok(None);
+        };
+        let mut service = directory::load_named(path, std::slice::from_ref(name))?.remove(name);
+        if let Some(service) = service.as_mut().filter(|_| self.no_persistent_volumes) {
+            (service.volume).retain(|mount| mount.persistence_id().is_none());
+        }
+        Ok(service)
+    }
+
     /// `words` is the whole command line.
-    pub fn definition(&self, words: &[OsString]) -> Result<Definition, Failure> {
+    pub fn definition(
+        &self,
+        words: &[OsString],
+        service: Option<&Definition>,
+    ) -> Result<Definition, Failure> {
         self.check_separator(words)?;
-        let mut builder = Builder::new(self.name.as_deref(), Spelling::CommandLine);
+        let mut builder = match service {
+            // The image's own command would start a second server, beside the replicas.
+            Some(_) if self.command_length() == 0 => {
+                return Err(Failure::new("--from needs a COMMAND after --"));
+            }
+            Some(service) => Builder::like(service, self.name.as_deref()),
+            None => Builder::new(self.name.as_deref(), Spelling::CommandLine),
+        };
         let mut given = self.task.0.iter();
         let filled = given.try_for_each(|(key, word)| set(&mut builder, key, word.as_deref()));
 
         filled
-            .and_then(|()| builder.finish())
+            .and_then(|()| builder.finish_with(&config_files::read))
             .map_err(|invalid| match invalid {
                 Invalid::Incomplete(_) => Failure::new(format!("'mesos run' {invalid}")),
                 _ => Failure::new(invalid.to_string()),
             })
     }
 
+    fn command_length(&self) -> usize {
+        let words = self.task.0.iter();
+        words.filter(|(key, _)| key.name == COMMAND).count()
+    }
+
     /// Otherwise `mesos run nginx --image nginx` would run the agent's own nginx.
     fn check_separator(&self, words: &[OsString]) -> Result<(), Failure> {
-        let length = self
-            .task
-            .0
-            .iter()
-            .filter(|(key, _)| key.name == COMMAND)
-            .count();
+        let length = self.command_length();
         let before_command = words.iter().rev().nth(length);
         if length > 0 && before_command.is_none_or(|word| word != "--") {
             return Err(Failure::new(
@@ -214,7 +251,7 @@ pub mod tests {
             .collect();
         let command = Arguments::augment_args(clap::Command::default());
         let arguments = Arguments::from_arg_matches(&command.get_matches_from(&words));
-        arguments.unwrap().definition(&words).unwrap()
+        arguments.unwrap().definition(&words, None).unwrap()
     }
 
     /// Each sample is a generated command line, the same as a file, and the version and hash that

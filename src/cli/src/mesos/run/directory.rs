@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use service_core::definition::{Definitions, file};
 use service_core::{Definition, volume_claims};
 
-use crate::mesos::Failure;
+use super::config_files;
+use crate::mesos::output::escaped;
+use crate::mesos::{Failure, Kind};
 
 /// One mistake fails the whole.
 pub fn load(path: &Path) -> Result<Definitions, Failure> {
@@ -33,6 +35,18 @@ pub fn load(path: &Path) -> Result<Definitions, Failure> {
             path.display()
         )));
     }
+    Ok(definitions)
+}
+
+/// Only the services with these names.
+pub fn load_named(path: &Path, names: &[String]) -> Result<Definitions, Failure> {
+    let mut definitions = load(path)?;
+    if let Some(name) = names.iter().find(|name| !definitions.contains_key(*name)) {
+        let hint = stout::names::hint(name, definitions.keys().map(String::as_str));
+        let text = format!("{} defines no service '{name}'{hint}", path.display());
+        return Err(Kind::NotFound.because(escaped(&text)));
+    }
+    definitions.retain(|name, _| names.contains(name));
     Ok(definitions)
 }
 
@@ -77,7 +91,9 @@ fn read(path: &Path) -> Result<Vec<(usize, Definition)>, Failure> {
     let text =
         stout::text::decode(&bytes).map_err(|error| at(error.line, error.cause.to_owned()))?;
 
-    file::parse(&text).map_err(|mistake| match stout::text::remark(&text) {
+    let directory = path.parent().unwrap_or(path);
+    let read_file = |source: &str| config_files::read_below(directory, source);
+    file::parse_with(&text, &read_file).map_err(|mistake| match stout::text::remark(&text) {
         Some(remark) => at(mistake.line, format!("{} ({remark})", mistake.text)),
         None => at(mistake.line, mistake.text),
     })

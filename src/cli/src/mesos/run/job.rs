@@ -17,6 +17,7 @@ use crate::mesos::cluster::Cluster;
 use crate::mesos::output::{escaped, note};
 use crate::mesos::{Failure, Kind};
 use service_core::definition::uris;
+use service_core::lists::Framework;
 use service_core::scheduler::{Goal, Input, Phase, Report, Start};
 use service_core::template::Template;
 
@@ -26,6 +27,8 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
 const KILL_TIMEOUT: Duration = Duration::from_secs(30);
 /// As in `docker run`: the failure is not the command's own.
 const NO_STATUS: u8 = 125;
+/// As in `timeout`.
+const TIMED_OUT: u8 = 124;
 const OUT_OF_MEMORY: u8 = 137;
 const BROKEN_PIPE: u8 = 141;
 
@@ -44,12 +47,14 @@ struct Job<'a> {
     status: Option<Box<TaskStatus>>,
 }
 
+/// `service` is the one of `--from`.
 pub async fn run(
     mut cluster: Cluster,
     definition: &Definition,
+    service: Option<&Definition>,
     is_verbose: bool,
 ) -> Result<u8, Failure> {
-    await_volumes(&mut cluster, definition).await?;
+    await_volumes(&mut cluster, definition, service).await?;
 
     let mut signals = Signals::new()?;
     let has_warned = input::warn_if_present();
@@ -103,14 +108,30 @@ pub async fn run(
     result
 }
 
-async fn await_volumes(cluster: &mut Cluster, definition: &Definition) -> Result<(), Failure> {
+async fn await_volumes(
+    cluster: &mut Cluster,
+    definition: &Definition,
+    service: Option<&Definition>,
+) -> Result<(), Failure> {
     if !definition.is_pinned() {
         return Ok(());
     }
 
     // The task would wait for a service's volume, and then keep a replica from starting.
     let lists = lists::read(cluster).await?;
-    volume_claims::check_conflict(definition, None, &lists.frameworks)
+    let is_own = |framework: &Framework| service.is_some_and(|one| one.name == framework.name);
+    let (own, others): (Vec<_>, Vec<_>) = lists.frameworks.iter().partition(|one| is_own(one));
+    let running = own.into_iter().filter(|one| !one.is_stopped());
+    if let Some(service) = service
+        && volume_claims::check_conflict(definition, None, running).is_err()
+    {
+        return Err(Failure::new(format!(
+            "Service {0} uses its persistent volume. Stop it with replicas = 0, and wait with \
+             'mesos service show {0} --wait'. Or add --no-persistent-volumes",
+            service.name
+        )));
+    }
+    volume_claims::check_conflict(definition, None, others)
         .map_err(|conflict| Failure::new(escaped(&format!("Cannot start the task: {conflict}"))))?;
     torn_down::wait_for_replicas(cluster, definition, &lists).await;
     Ok(())
@@ -215,6 +236,10 @@ impl Job<'_> {
                 0
             };
         }
+        if status.reason() == Reason::MaxCompletionTimeReached {
+            note("Error: the task reached its --time-limit, and was killed");
+            return TIMED_OUT;
+        }
         let code = exit_status::of(status).filter(|code| *code != 0);
         let is_plain_exit = code.is_some_and(|code| {
             let subject = status
@@ -223,7 +248,7 @@ impl Job<'_> {
             matches!(subject, Some("Command" | "Container"))
         });
         if !is_plain_exit || status.state() != TaskState::TaskFailed {
-            note(&format!("Error: {}", messages::end(status)));
+            note(&format!("Error: {}", messages::end(status, self.definition)));
             if status.reason() == Reason::ExecutorTerminated
                 && status.state() == TaskState::TaskFailed
             {
@@ -232,6 +257,8 @@ impl Job<'_> {
                     status.task_id.value
                 ));
             }
+        } else if let Some(cause) = messages::missing_support(status, self.definition) {
+            note(&format!("Error: the task failed; {cause}"));
         } else if matches!(&self.definition.command[..], [word] if word.contains(' '))
             && self.definition.program().is_some()
         {

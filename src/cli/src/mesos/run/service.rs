@@ -162,7 +162,7 @@ impl<'a> Service<'a> {
             "{verb} service {} with {replicas}",
             definition.name
         ));
-        if inherited > 0 && definition.has_latest_image() && !definition.pull {
+        if inherited > 0 && definition.has_latest_image() && !definition.pull && !definition.no_pull {
             log.line("New replicas use the agents' stored image. For a new build, use a new tag");
         }
     }
@@ -178,7 +178,7 @@ impl<'a> Service<'a> {
                 }
                 continue;
             }
-            if !owns_name && matches!(input, Input::Offers(_)) {
+            if !owns_name && self.core.must_claim_at(&input) {
                 let claim = self.claim_name(&session.framework_id).await;
                 owns_name = matches!(claim, Ok(true));
                 if !owns_name {

@@ -27,6 +27,7 @@ use service_core::capacity::{self, Agents};
 use service_core::definition::version::label;
 use service_core::placement::SPREAD_TIMEOUT;
 use service_core::scheduler::{Effect, Goal, Input, Report, Scheduler, Start, Task};
+use service_core::sites::Sites;
 use service_core::template::Template;
 
 const TAKEN_OVER: &str = "Another process has taken over the framework";
@@ -304,7 +305,12 @@ impl Session {
 
     async fn list_agents(&mut self) {
         match self.read_agents().await {
-            Ok(agents) => self.decide(Input::Agents(agents)),
+            Ok((sites, agents)) => {
+                if let Some(sites) = sites {
+                    self.decide(Input::Sites(sites));
+                }
+                self.decide(Input::Agents(agents));
+            }
             Err(failure) => self
                 .context
                 .log
@@ -312,7 +318,7 @@ impl Session {
         }
     }
 
-    async fn read_agents(&self) -> Result<Agents, Failure> {
+    async fn read_agents(&self) -> Result<(Option<Sites>, Agents), Failure> {
         let cluster = &self.context.cluster;
         let definition = &self.template.definition;
 
@@ -322,7 +328,8 @@ impl Session {
             _ => cluster.roles().await.unwrap_or_default(),
         };
         let agents = cluster.agents().await?;
-        Ok(capacity::of_agents(&agents, &roles, definition))
+        let sites = self.scheduler.uses_sites().then(|| agents.sites());
+        Ok((sites, capacity::of_agents(&agents, &roles, definition)))
     }
 
     async fn record_failed_update(&mut self, wants_offers: bool) {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use proto::mesos::v1::TaskState::{self, *};
 use proto::mesos::v1::task_status::{Reason, Source};
-use proto::mesos::v1::{AgentId, Offer, OfferId, Resource, TaskId, TaskStatus, value};
+use proto::mesos::v1::{AgentId, Attribute, Offer, OfferId, Resource, TaskId, TaskStatus, value};
 
 use crate::Definition;
 use crate::scheduler::{Goal, Input, Scheduler, Start};
@@ -115,6 +115,11 @@ pub struct World {
     loses_calls: bool,
     /// Printed when a check fails.
     trace: Vec<String>,
+}
+
+/// Each rack has two agents.
+fn rack(agent: usize) -> String {
+    format!("r{}", agent / 2)
 }
 
 fn status(id: &str, agent: usize, state: TaskState) -> TaskStatus {
@@ -400,6 +405,11 @@ impl World {
             resources: [("cpus", 1.0), ("mem", self.free_memory(agent))]
                 .map(scalar)
                 .into(),
+            attributes: vec![Attribute {
+                name: "rack".to_owned(),
+                text: Some(value::Text { value: rack(agent) }),
+                ..Attribute::default()
+            }],
             ..Offer::default()
         };
         offer.resources.extend(self.free_volumes(agent));

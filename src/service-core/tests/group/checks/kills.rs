@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use outcomes::update::STABLE_SECONDS;
+use service_core::placement::Launch;
 use service_core::scheduler::{Effect, Report, Scheduler};
 use service_core::template::Template;
 
@@ -77,6 +78,7 @@ impl World {
             match effect {
                 Effect::Report(Report::UpdateFailed(..)) => witness.has_seen_failure = true,
                 Effect::Report(Report::Replaced(_)) => is_update = true,
+                Effect::Launch(launch) => self.check_launch_rules(witness, core, launch),
                 // The master forgets the kill of an unreachable task, which may return.
                 Effect::Report(Report::Ended(task, _)) => {
                     witness.condemned.remove(&task.id);
@@ -98,6 +100,23 @@ impl World {
         }
     }
 
+    /// Each replica that the scheduler has not given up counts, whether it knows its host or not.
+    fn check_launch_rules(&mut self, witness: &Witness, core: &Scheduler, launch: &Launch) {
+        let (table, agent) = (witness.table, &launch.tasks[0].0.agent_id.value);
+        let beside = core.live().filter(|task| task.agent == *agent).count();
+        let extra = core.live().count().saturating_sub(table.wanted());
+        let fault = if table.is_stopped {
+            "although it is stopped"
+        } else if table.is_unique && beside > 1 {
+            "beside another replica"
+        } else if !table.is_unique && table.name != DB && extra > table.surge {
+            "beyond its surge"
+        } else {
+            return;
+        };
+        self.fail(format!("{} launches {fault}", table.name));
+    }
+
     /// The replicas that still serve, for all that the scheduler can know.
     fn others<'a>(&'a self, witness: &'a Witness) -> impl Iterator<Item = &'a Replica> {
         let own = self.replicas_of(witness.table.name);
@@ -106,10 +125,10 @@ impl World {
 
     fn fault_of_surplus(&self, witness: &Witness, victim: &Replica) -> Option<&'static str> {
         let table = witness.table;
-        if table.name == DB && table.hosts().contains(&victim.agent) {
+        if table.name == DB && !table.is_stopped && table.hosts().contains(&victim.agent) {
             return Some("as a surplus on a named host");
         }
-        (self.others(witness).count() < table.replicas).then_some("as a surplus, but is needed")
+        (self.others(witness).count() < table.wanted()).then_some("as a surplus, but is needed")
     }
 
     fn fault_of_replacement(
@@ -132,7 +151,7 @@ impl World {
             Some("for an update that has failed")
         } else if !new.all(is_proven) {
             Some("before the new replicas have proven themselves")
-        } else if self.others(witness).count() + 1 < witness.table.replicas {
+        } else if self.others(witness).count() + 1 < witness.table.wanted() {
             Some("for an update, and the service is two short")
         } else {
             None

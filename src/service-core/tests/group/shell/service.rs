@@ -123,7 +123,7 @@ impl<'a> Service<'a> {
             {
                 continue;
             }
-            if !owns_name && matches!(input, Input::Offers(_)) {
+            if !owns_name && self.core.must_claim_at(&input) {
                 let claim = self.claim_name(session.framework_id()).await;
                 owns_name = matches!(claim, Ok(true));
                 if !owns_name {

@@ -216,6 +216,9 @@ impl<'a> Session<'a> {
             self.witness.listed_at = time;
             let definition = &self.template.definition;
             let agents = capacity::of_agents(&listed, &ListedRoles::default(), definition);
+            if self.scheduler.uses_sites() {
+                self.decide(Input::Sites(listed.sites()));
+            }
             self.decide(Input::Agents(agents));
         }
     }

@@ -33,6 +33,8 @@ struct Row {
 enum Readiness {
     /// With the IDs of its replicas.
     Healthy(BTreeSet<String>),
+    /// It has a count of 0, and no replica can still run.
+    Stopped,
     Waiting(String),
     Failed(String),
 }
@@ -40,11 +42,23 @@ enum Readiness {
 struct Diff {
     cluster: Cluster,
     definitions: Definitions,
+    /// Otherwise the user has named some services.
+    has_all: bool,
 }
 
-pub async fn run(path: &Path, wait: Option<Duration>, options: &Options) -> Result<(), Failure> {
+/// Without `names`, it takes all services.
+pub async fn run(
+    path: &Path,
+    names: &[String],
+    wait: Option<Duration>,
+    options: &Options,
+) -> Result<(), Failure> {
     let mut diff = Diff {
-        definitions: directory::load(path)?,
+        definitions: match names {
+            [] => directory::load(path)?,
+            _ => directory::load_named(path, names)?,
+        },
+        has_all: names.is_empty(),
         cluster: Cluster::find(options).await?,
     };
     if let Some(limit) = wait {
@@ -114,7 +128,8 @@ impl Diff {
         }
 
         let undefined = lists.frameworks.iter().filter(|framework| {
-            !self.definitions.contains_key(&framework.name)
+            self.has_all
+                && !self.definitions.contains_key(&framework.name)
                 && framework
                     .group()
                     .is_some_and(|group| groups.contains(group))
@@ -149,6 +164,7 @@ impl Diff {
                 match self.readiness(definition, &lists) {
                     Readiness::Failed(why) => return Err(Failure::new(format!("{name}: {why}"))),
                     Readiness::Waiting(why) => lines.push(format!("{name}: {why}")),
+                    Readiness::Stopped => {}
                     Readiness::Healthy(replicas) => {
                         let since = earlier.remove(&replicas).unwrap_or_else(Instant::now);
                         if since.elapsed() < STABLE_AFTER {
@@ -185,6 +201,9 @@ impl Diff {
         else {
             return Readiness::Waiting("no scheduler runs this definition".to_owned());
         };
+        if definition.replicas() == 0 {
+            return stopped(framework, lists);
+        }
         let labels = framework.labels.iter().map(|one| (&*one.key, &*one.value));
         let runner = Runner::read(labels, &framework.hostname, framework.connected);
         if versions.has_failed {
@@ -212,6 +231,23 @@ impl Diff {
             escaped(&advice::waiting(runner.as_ref()))
         ))
     }
+}
+
+fn stopped(framework: &Framework, lists: &Lists) -> Readiness {
+    let (active, unreachable) = (framework.active_tasks(), &framework.unreachable_tasks);
+    let obstacle = match (active.count(), lists.recovering_agents().next()) {
+        (0, _) if !unreachable.is_empty() => format!(
+            "{} unreachable. If the agent will never return, use 'mesos agent gone'",
+            counted(unreachable.len(), "replica")
+        ),
+        (0, Some(agent)) => escaped(&format!(
+            "a replica may run on {}, which has not reregistered",
+            agent.hostname
+        )),
+        (0, None) => return Readiness::Stopped,
+        (count, _) => format!("{} to stop", counted(count, "replica")),
+    };
+    Readiness::Waiting(obstacle)
 }
 
 fn serves(task: &Task, definition: &Definition, lists: &Lists) -> bool {

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use outcomes::update::{STABLE_SECONDS, STALLED_SECONDS};
 use outcomes::version::PULL_LABEL;
 use outcomes::{Condition, Observation, UpdateState};
+use proto::mesos::TaskState;
 
 use super::{Service, advice, stored_image};
 use crate::mesos::cluster::names::Prefix;
@@ -26,6 +27,7 @@ struct Reading {
     update: Option<UpdateState>,
     /// The IDs of the replicas, if none is missing and all are healthy.
     complete_set: Option<BTreeSet<String>>,
+    /// In a service with a count of 0, a replica is stopping instead.
     is_starting: bool,
     recent_failures: usize,
 }
@@ -106,7 +108,8 @@ impl Judge {
 }
 
 impl Reading {
-    fn of(service: &outcomes::Service, now: &Observation<'_>) -> Self {
+    /// `recovering` is the number of agents whose tasks the leader does not know yet.
+    fn of(service: &outcomes::Service, now: &Observation<'_>, recovering: usize) -> Self {
         let framework = (now.frameworks.iter()).find(|one| one.id == service.framework_id);
         let versions = framework.and_then(|framework| framework.versions.as_ref());
         let tasks = now.tasks.iter().filter(|task| {
@@ -118,6 +121,7 @@ impl Reading {
 
         // The crash loop of a version that was rolled back stays a problem for a while.
         let has_all = match service.wanted {
+            Some(0) => service.replicas + service.lingering + recovering == 0,
             Some(wanted) => service.replicas >= wanted,
             None => service.replicas > 0 && service.problems.is_empty(),
         };
@@ -125,10 +129,13 @@ impl Reading {
 
         Self {
             is_subscribed: framework.is_some_and(|framework| framework.subscribed),
-            has_failed: versions.is_some_and(|versions| versions.has_failed),
+            has_failed: service.wanted != Some(0) && versions.is_some_and(|one| one.has_failed),
             update: service.update,
             complete_set: is_complete.then(|| healthy.map(|task| task.id.to_string()).collect()),
-            is_starting: (tasks.clone()).any(|task| task.condition() == Condition::Starting),
+            is_starting: tasks.clone().any(|task| match service.wanted {
+                Some(0) => task.state == TaskState::TaskKilling,
+                _ => task.condition() == Condition::Starting,
+            }),
             recent_failures: service.recent_failures,
         }
     }
@@ -226,7 +233,8 @@ fn find(
 
     let services: Vec<_> = services.into_iter().map(Service::from).collect();
     let summary = &Prefix::Refuse.find(&services, typed)?.summary;
-    Ok((summary.clone().into(), Reading::of(summary, &now)))
+    let reading = Reading::of(summary, &now, super::recovering_agents(state));
+    Ok((summary.clone().into(), reading))
 }
 
 fn progress(service: &Service) -> String {
@@ -247,6 +255,10 @@ fn result(verdict: &Verdict, service: &Service) -> Result<(), Failure> {
         Verdict::Failed => Err(Failure::new(format!(
             "The update of {name} has failed{}",
             escaped(&advice::after_failure(runner))
+        ))),
+        _ if service.summary.wanted == Some(0) => Err(Kind::WaitExpired.because(format!(
+            "Service {name} is not known to have stopped: its scheduler is away, a replica is \
+             still listed or unreachable, or an agent has not reregistered. See 'mesos doctor'"
         ))),
         Verdict::Stalled | Verdict::Wait => Err(Kind::WaitExpired.because(format!(
             "Service {name} is not ready, and has made no progress for {STALLED_SECONDS} s{}",

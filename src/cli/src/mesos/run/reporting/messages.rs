@@ -5,8 +5,9 @@ use mesos_sdk::v1::types::{TaskState, TaskStatus};
 
 use crate::mesos::output::escaped;
 use service_core::Definition;
-use service_core::definition::uris;
+use service_core::definition::{Containerizer, uris};
 use service_core::scheduler::{Phase, Task};
+use stout::mesos_run::SECRETS_GUARD;
 
 /// The whole message of an Apache agent without image support. Ours add the remedy themselves.
 const NO_IMAGES: &str = "Unsupported container image type: DOCKER";
@@ -23,7 +24,7 @@ pub fn state(task: &Task) -> String {
     escaped(&format!("{} is {state} on {}", task.id, task.location()))
 }
 
-pub fn end(status: &TaskStatus) -> String {
+pub fn end(status: &TaskStatus, definition: &Definition) -> String {
     let outcome = match status.state() {
         TaskState::TaskFinished => "exited",
         TaskState::TaskFailed => "failed",
@@ -55,7 +56,9 @@ pub fn end(status: &TaskStatus) -> String {
         text += "; check the image's name. For a private image, run 'docker login' on each agent, \
             and start the agent with --docker_config=file://$HOME/.docker/config.json";
     }
-    if text.contains("Failed to fetch") {
+    if let Some(cause) = missing_support(status, definition) {
+        text += &format!("; {cause}");
+    } else if text.contains("Failed to fetch") {
         text += "; the agent must be able to read each --uri";
     }
     if text.ends_with("No executable is found") {
@@ -75,11 +78,29 @@ pub fn end(status: &TaskStatus) -> String {
     }
     if text.contains("No such user") {
         text += "; use --user to name one that exists on the agent";
+        if definition.docker_user().is_some() {
+            text += ". To keep the image's USER, add --image-user";
+        }
     }
     if status.reason() == Reason::TaskUnauthorized {
         text += "; check --user, and the ACL run_tasks on masters and agents";
     }
     escaped(&text)
+}
+
+/// The likely cause, if the task has failed as it does on an agent that lacks one of its options.
+pub fn missing_support(status: &TaskStatus, definition: &Definition) -> Option<&'static str> {
+    let message = status.message();
+    // Our fetcher names the URI that has failed, and Apache's agent names none.
+    let is_of_files = !message.contains("Failed to fetch '") || message.contains("A relative path");
+    if !definition.config_file.is_empty() && message.contains("Failed to fetch") && is_of_files {
+        return Some("agents of Apache Mesos, and ours before 0.11, cannot provide --config-file");
+    }
+
+    let is_guarded =
+        definition.containerizer == Containerizer::Docker && !definition.env_secret.is_empty();
+    (is_guarded && (message.contains("exited with status 125") || message.contains(SECRETS_GUARD)))
+        .then_some("with Docker, agents of Apache Mesos, and ours before 0.11, fail --env-secret")
 }
 
 /// A status message as one line, without the kernel's counters.
@@ -168,12 +189,13 @@ mod tests {
     use crate::mesos::run::arguments::tests::definition;
 
     fn ended(state: TaskState, message: &str) -> String {
-        end(&TaskStatus {
+        let status = TaskStatus {
             state: state.into(),
             message: Some(message.to_owned()),
             healthy: Some(false),
             ..TaskStatus::default()
-        })
+        };
+        end(&status, &Definition::default())
     }
 
     #[test]

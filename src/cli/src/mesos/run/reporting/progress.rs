@@ -171,6 +171,7 @@ async fn report_offers(
     sleep(QUIET_PERIOD).await;
     let received = match &*wait.borrow() {
         Some(Wait::Offer(Some(small))) => format!("No offer fits; {}", describe(&small.offer)),
+        _ if !template.definition.unique.is_empty() => format!("So far, {}", cause::NO_FREE_SITE),
         _ if !template.definition.on.is_empty() => {
             "No such agent has made an offer; compare --on with 'mesos agent show'".to_owned()
         }
@@ -182,6 +183,8 @@ async fn report_offers(
     {
         let remedy = if template.definition.port == Some(Some(port)) {
             "Use --port without a number, and listen on $PORT"
+        } else if template.definition.extra_port.contains(&Some(port)) {
+            "Use --extra-port any, and listen on its variable, such as $PORT1"
         } else {
             "Give --publish only the container's port"
         };

@@ -109,7 +109,7 @@ fn lines(log: &Log, report: Report, template: &Template) -> Vec<String> {
         Report::Unreachable(task) | Report::Ended(task, None) => {
             format!("{} is unreachable on {}", task.id, task.location())
         }
-        Report::Ended(_, Some(status)) => return end(&status),
+        Report::Ended(_, Some(status)) => return end(&status, template),
         Report::Backoff(delay) => format!("Waiting {}s before the next launch", delay.as_secs()),
         Report::Relaunching(task) => format!("{} did not start. Trying the stored image", task.id),
         Report::StoredImage(task, cause) => messages::stored_image(&task, &cause),
@@ -153,8 +153,8 @@ fn lines(log: &Log, report: Report, template: &Template) -> Vec<String> {
     vec![line]
 }
 
-fn end(status: &TaskStatus) -> Vec<String> {
-    let mut lines = vec![messages::end(status)];
+fn end(status: &TaskStatus, template: &Template) -> Vec<String> {
+    let mut lines = vec![messages::end(status, &template.definition)];
     let has_failed = status.state() == TaskState::TaskFailed || status.healthy == Some(false);
     if status.reason() == Reason::ContainerLimitationMemory {
         lines.push(messages::MORE_MEMORY.to_owned());

@@ -5,6 +5,7 @@ use crate::capacity::Capacity;
 use crate::placement::Launch;
 use crate::pulls::ImageSource;
 use crate::scheduler::{Effect, Report, Update};
+use crate::sites::{Site, Sites};
 
 /// No scheduler can know of a failure that is more recent than this.
 const NEWS_DELAY: Duration = Duration::from_millis(1500);
@@ -65,6 +66,7 @@ impl World {
                 let listed = (0..self.links.len()).filter(|agent| self.is_listed(*agent));
                 let agents = listed.map(|agent| (agent.to_string(), self.room(agent)));
                 let agents = agents.collect();
+                self.inbox.push_back(Input::Sites(self.sites()));
                 self.inbox.push_back(Input::Agents(agents));
             }
             Effect::Report(Report::Changed(task) | Report::Surplus(task)) => {
@@ -77,6 +79,13 @@ impl World {
     fn is_listed(&self, agent: usize) -> bool {
         self.links[agent] == Link::Connected
             || self.links[agent] == Link::Disconnected && self.deactivated.contains(&agent)
+    }
+
+    fn sites(&self) -> Sites {
+        let registered = (0..self.links.len())
+            .filter(|agent| matches!(self.links[*agent], Link::Connected | Link::Disconnected));
+        let site = |agent: usize| Site::new(&agent.to_string(), [("rack", rack(agent))].into_iter());
+        registered.map(|agent| (agent.to_string(), site(agent))).collect()
     }
 
     fn room(&self, agent: usize) -> Capacity {
@@ -168,7 +177,7 @@ impl World {
             self.processes[id].has_check && self.scheduler.tasks[id].healthy != Some(true);
         match self.scheduler.update {
             _ if is_down => 0,
-            Update::Rolling => wanted - 1,
+            Update::Rolling => wanted.saturating_sub(1),
             _ => wanted,
         }
     }

@@ -72,6 +72,7 @@ impl World {
                 (None, false) => Update::Off,
             },
             agent_timeout: None,
+            was_stopped: false,
             history: self.history.clone().unwrap_or_default(),
         };
 

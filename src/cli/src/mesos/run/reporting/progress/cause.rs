@@ -20,6 +20,9 @@ use super::QUIET_PERIOD;
 /// Between two looks at a lasting wait.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(30);
 
+pub const NO_FREE_SITE: &str = "no offer has come from a place that 'unique' and 'on' allow. \
+    Each place may have a replica, or the agents may lack the attribute: see 'mesos agent show'";
+
 pub type Sender = watch::Sender<Option<Waiting>>;
 
 /// The pauses before each look, which also limit how often the cause can change.
@@ -46,6 +49,7 @@ pub async fn follow_offers(
         sleep(interval).await;
         let cause = match &*wait.borrow() {
             Some(Wait::Offer(Some(small))) => shortage(&template, small),
+            _ if !template.definition.unique.is_empty() => NO_FREE_SITE.to_owned(),
             _ if !template.definition.on.is_empty() => {
                 "no agent that matches 'on' has made an offer. Compare it with 'mesos agent show'. \
                  If one matches, it may be full or inactive: see 'mesos explain offers'"
