@@ -147,10 +147,8 @@ impl Definition {
         (!is_argument).then_some(first)
     }
 
-    /// Whether the image has the tag `latest` or none, and no digest.
     pub fn has_latest_image(&self) -> bool {
-        let name = self.image.as_ref().and_then(|one| one.rsplit('/').next());
-        name.is_some_and(|name| name.split_once(':').is_none_or(|(_, tag)| tag == "latest"))
+        self.image.as_deref().is_some_and(values::is_latest)
     }
 
     /// The name of a task that was given none: that of its program, or else of its image.

@@ -101,7 +101,7 @@ impl Template {
                 grace_period: Some(duration_info(period)),
             }),
             labels: Some(Labels {
-                labels: task_labels::all(definition),
+                labels: task_labels::all(definition, &ports),
             }),
             ..TaskInfo::default()
         }

@@ -36,12 +36,18 @@ fn is_reserved(key: &str) -> bool {
     of_tasks.contains(&key) || of_frameworks.iter().any(|prefix| key.starts_with(prefix))
 }
 
-pub fn all(definition: &Definition) -> Vec<Label> {
+/// `ports` are those of the agent that the task gets, the own ones first.
+pub fn all(definition: &Definition, ports: &[u64]) -> Vec<Label> {
     let mut labels = match definition.replicas {
         Some(replicas) => of_replica(replicas, definition),
         None => vec![label(declared::JOB, true)],
     };
     labels.push(label(mesos_run::LABEL, mesos_run::LABEL_VALUE));
+    if !definition.extra_port.is_empty() {
+        let own = ports.iter().take(definition.own_ports().count());
+        let numbers: Vec<_> = own.map(ToString::to_string).collect();
+        labels.push(label(service::PORT_ORDER_LABEL, numbers.join(",")));
+    }
 
     let own = definition.label.iter();
     labels.extend(own.map(|(key, value)| label(key, value)));

@@ -43,6 +43,12 @@ pub fn image(text: &str) -> Result<String, String> {
     Ok(image)
 }
 
+/// Whether the image has the tag `latest` or none, and no digest.
+pub fn is_latest(image: &str) -> bool {
+    let name = image.rsplit('/').next().unwrap_or(image);
+    name.split_once(':').is_none_or(|(_, tag)| tag == "latest")
+}
+
 /// Whether a reader could overlook this character, although it makes a name another name.
 pub fn is_blank(letter: char) -> bool {
     let is_invisible = matches!(

@@ -15,6 +15,8 @@ mod draft;
 mod fields;
 mod health;
 mod ports;
+mod routes;
+mod upgrades;
 mod variables;
 
 use std::io::Read as _;
@@ -31,7 +33,7 @@ use crate::mesos::output::{self, Format, counted, note};
 pub struct Arguments {
     /// Marathon's JSON, or - for standard input
     path: PathBuf,
-    /// User for the apps that name none
+    /// Account on the agents for the apps that name none [default with Docker: nobody]
     #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     user: Option<String>,
     /// Give the services $HOST, $PORT0, $PORT1..., as Marathon does
@@ -43,6 +45,8 @@ pub struct Arguments {
 struct Conversion {
     /// The text of the service file.
     file: String,
+    /// The entries for `mesos proxy`, which `file` has as comments.
+    routes: String,
     warnings: Vec<String>,
     not_imported: Vec<String>,
 }
@@ -95,7 +99,9 @@ fn convert(text: &str, arguments: &Arguments) -> Result<Conversion, Invalid> {
         let id = found.id;
         let mut draft = app::convert(found.fields, arguments)
             .map_err(|invalid| Invalid(format!("{id}: {invalid}")))?;
-        parts.push(draft.finish(&id, &name));
+        let routes = routes::convert(&name, &mut draft);
+        parts.push(draft.finish(&id, &name, &routes));
+        conversion.routes += &routes;
 
         let with_id = |text: &String| format!("{id}: {text}");
         let (warnings, losses) = (draft.warnings.iter(), draft.losses.iter());

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::draft::Draft;
 use super::fields::{Fields, Invalid};
-use super::{Arguments, constraints, container, health, ports, variables};
+use super::{Arguments, constraints, container, health, ports, upgrades, variables};
 
 /// What Marathon reports about an app. These are no settings.
 const STATUS_FIELDS: [&str; 12] = [
@@ -30,9 +30,10 @@ pub fn convert(mut app: Fields, arguments: &Arguments) -> Result<Draft, Invalid>
     let mut container = app.object("container")?;
     let mut docker = container.object("docker")?;
 
-    owner(&mut app, arguments, &mut draft)?;
+    let is_docker = container::is_docker(&mut container, &docker)?;
+    owner(&mut app, arguments, is_docker, &mut draft)?;
     scale(&mut app, &mut draft)?;
-    container::image(&mut container, &mut docker, &mut draft)?;
+    container::image(&mut container, &mut docker, is_docker, &mut draft)?;
     command(&mut app, &mut draft)?;
     downloads(&mut app, &mut draft)?;
     container::volumes(&mut container, &mut draft)?;
@@ -40,12 +41,14 @@ pub fn convert(mut app: Fields, arguments: &Arguments) -> Result<Draft, Invalid>
     let network = container::network(&mut app, &mut docker, &mut draft)?;
     let ports = ports::convert(&mut app, [&mut container, &mut docker], network, &mut draft)?;
     health::convert(&mut app, &ports, &mut draft)?;
-    constraints::convert(&mut app, &ports, &mut draft)?;
+    constraints::convert(&mut app, &mut draft)?;
+    upgrades::convert(&mut app, &mut draft)?;
 
     let grace_period = app.count("taskKillGracePeriodSeconds")?;
     draft.set("grace-period", grace_period.map(health::seconds));
     draft.set("endpoint-env", arguments.endpoint_env);
     variables::convert(&mut app, &ports, &mut draft)?;
+    draft.ports = ports;
 
     skip_defaults(&mut app);
     for fields in [&app, &container, &docker] {
@@ -54,34 +57,43 @@ pub fn convert(mut app: Fields, arguments: &Arguments) -> Result<Draft, Invalid>
     Ok(draft)
 }
 
-fn owner(app: &mut Fields, arguments: &Arguments, draft: &mut Draft) -> Result<(), Invalid> {
-    let Some(user) = app.text("user")?.or_else(|| arguments.user.clone()) else {
-        return Err(Invalid(
-            "the app names no user. Add --user with Marathon's --mesos_user, \
-             or for Docker with the image's USER"
-                .to_owned(),
-        ));
+fn owner(
+    app: &mut Fields,
+    arguments: &Arguments,
+    is_docker: bool,
+    draft: &mut Draft,
+) -> Result<(), Invalid> {
+    let user = match app.text("user")?.or_else(|| arguments.user.clone()) {
+        Some(user) => user,
+        // The container runs as its image says, so the account needs no privilege.
+        None if is_docker => {
+            draft.warn("the account nobody owns the sandbox and fetches the files. See --user");
+            "nobody".to_owned()
+        }
+        None => {
+            let text = "the app names no user. Add --user with Marathon's --mesos_user";
+            return Err(Invalid(text.to_owned()));
+        }
     };
     draft.set("user", user);
 
     let role = app.text("role")?.unwrap_or_else(|| "*".to_owned());
     let accepted = app.texts("acceptedResourceRoles")?;
     let accepted: BTreeSet<_> = accepted.iter().map(String::as_str).collect();
-    if !accepted.is_empty() && accepted != BTreeSet::from(["*", role.as_str()]) {
-        let reason = "a service uses both unreserved resources and those of its 'role'";
+    let is_unreserved = accepted == BTreeSet::from(["*"]);
+    if !accepted.is_empty() && !is_unreserved && accepted != BTreeSet::from(["*", role.as_str()]) {
+        let reason = "a service also uses unreserved resources, and only its own role's reserved \
+            ones. Choose the agents with 'on'";
         draft.lose("acceptedResourceRoles", reason);
     }
     draft.set("role", (role != "*").then_some(role));
+    draft.set("unreserved", is_unreserved);
     Ok(())
 }
 
 /// Marathon's defaults are written out, because ours differ.
 fn scale(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
     let instances = app.count("instances")?.unwrap_or(1);
-    if instances == 0 {
-        draft.withhold("instances", "the app is suspended");
-    }
-
     draft.set("replicas", instances);
     draft.set("cpus", app.number("cpus")?.unwrap_or(1.0));
     draft.set("mem", app.number("mem")?.unwrap_or(128.0));
@@ -146,10 +158,6 @@ fn skip_defaults(app: &mut Fields) {
     app.skip_if("backoffFactor", |value| value == 1.15);
     app.skip_if("maxLaunchDelaySeconds", |value| {
         value == 300.0 || value == 3600.0
-    });
-    app.skip_if("upgradeStrategy", |value| {
-        let defaults = [("minimumHealthCapacity", 1.0), ("maximumOverCapacity", 1.0)];
-        has_only(value, defaults)
     });
     app.skip_if("unreachableStrategy", |value| {
         let (inactive, expunge) = ("inactiveAfterSeconds", "expungeAfterSeconds");

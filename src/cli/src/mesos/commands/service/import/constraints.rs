@@ -1,17 +1,16 @@
-//! An app's constraints, as far as the key `on` can state them.
+//! An app's constraints, as far as the keys `on` and `unique` can state them.
 
 use std::collections::BTreeSet;
 
 use super::draft::Draft;
 use super::fields::{self, Fields, Invalid};
-use super::ports::Port;
 
 const HOSTNAME: &str = "hostname";
 
-pub fn convert(app: &mut Fields, ports: &[Port], draft: &mut Draft) -> Result<(), Invalid> {
+pub fn convert(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
     let words = |value| fields::array(value, fields::string);
     let constraints = app.list("constraints", "arrays of strings", words)?;
-    let has_fixed_port = ports.iter().any(|port| port.host > 0);
+    let mut unique = Vec::new();
     let mut restricted = BTreeSet::new();
     let mut on = Vec::new();
 
@@ -29,12 +28,9 @@ pub fn convert(app: &mut Fields, ports: &[Port], draft: &mut Draft) -> Result<()
         };
         let operator = operator.to_ascii_uppercase();
 
-        if field == HOSTNAME && operator == "UNIQUE" {
-            // An agent has each port once, so a fixed port has the same effect.
-            if !has_fixed_port {
-                let reason = "hostname UNIQUE: replicas are spread, but two can share an agent";
-                draft.lose(&setting, reason);
-            }
+        // A field such as `@zone` is a fault domain, and no attribute.
+        if operator == "UNIQUE" && is_plain(field) {
+            unique.push(field.to_owned());
             continue;
         }
 
@@ -46,6 +42,7 @@ pub fn convert(app: &mut Fields, ports: &[Port], draft: &mut Draft) -> Result<()
     }
 
     draft.set("on", on);
+    draft.set("unique", unique);
     Ok(())
 }
 
@@ -61,10 +58,6 @@ fn allowed_values(field: &str, operator: &str, value: &str) -> Option<Vec<String
         _ => return None,
     };
 
-    let is_plain = |text: &str| {
-        let is_letter = |letter: char| letter.is_alphanumeric() || "._-/".contains(letter);
-        !text.is_empty() && text.chars().all(is_letter)
-    };
     if !is_plain(field) || !values.iter().all(|value| is_plain(value)) {
         return None;
     }
@@ -74,4 +67,9 @@ fn allowed_values(field: &str, operator: &str, value: &str) -> Option<Vec<String
         _ => format!("{field}:{value}"),
     };
     Some(values.into_iter().map(with_field).collect())
+}
+
+fn is_plain(text: &str) -> bool {
+    let is_letter = |letter: char| letter.is_alphanumeric() || "._-/".contains(letter);
+    !text.is_empty() && text.chars().all(is_letter)
 }

@@ -1,5 +1,7 @@
 //! An app's image, volumes and network.
 
+use service_core::definition::{DockerOption, values};
+
 use super::draft::Draft;
 use super::fields::{Fields, Invalid};
 
@@ -13,18 +15,22 @@ pub enum Network {
     Named,
 }
 
+pub fn is_docker(container: &mut Fields, docker: &Fields) -> Result<bool, Invalid> {
+    match container.constant("type")?.as_deref() {
+        None => Ok(docker.has("image")),
+        Some("DOCKER") => Ok(true),
+        Some("MESOS") => Ok(false),
+        Some(_) => Err(Invalid("'container.type' must be DOCKER or MESOS".into())),
+    }
+}
+
 pub fn image(
     container: &mut Fields,
     docker: &mut Fields,
+    is_docker: bool,
     draft: &mut Draft,
 ) -> Result<(), Invalid> {
     let image = docker.text("image")?;
-    let is_docker = match container.constant("type")?.as_deref() {
-        None => image.is_some(),
-        Some("DOCKER") => true,
-        Some("MESOS") => false,
-        Some(_) => return Err(Invalid("'container.type' must be DOCKER or MESOS".into())),
-    };
 
     // Otherwise the command would run on the agent's own file system.
     let needs_image =
@@ -32,25 +38,53 @@ pub fn image(
     if needs_image && image.is_none() {
         draft.withhold("container", "'container.docker.image' is missing");
     }
-    if is_docker {
-        draft.set("containerizer", "docker");
-        draft.warn("'user' replaces the image's USER, which Marathon kept. Check that they match");
-    }
-
+    let is_pulled = docker.switch("forcePullImage")?.unwrap_or(false);
+    let is_latest = image.as_deref().is_some_and(values::is_latest);
+    draft.set("containerizer", is_docker.then_some("docker"));
     draft.set("image", image);
-    draft.set("pull", docker.switch("forcePullImage")?);
-    docker.skip_if("privileged", |value| value == false);
+    draft.set("pull", is_pulled);
+    // A pull would also replace the stored build to which Marathon rolls back.
+    draft.set("no-pull", is_latest && !is_pulled);
 
+    docker.skip_if("privileged", |value| value == false);
+    if is_docker {
+        draft.set("privileged", docker.switch("privileged")?);
+        parameters(docker, draft)?;
+    }
+    Ok(())
+}
+
+fn parameters(docker: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
+    let mut options = Vec::new();
+    let mut keeps_user = true;
     for mut parameter in docker.objects("parameters")? {
-        let option = parameter.text("key")?.unwrap_or_default();
-        let reason = format!("Docker's option --{option} cannot be passed");
-        // Without these, the container would write its data to a layer that is deleted with it.
-        if ["volume", "volumes-from", "mount"].contains(&option.as_str()) {
-            draft.withhold(&parameter.path, reason);
-        } else {
-            draft.lose(&parameter.path, reason);
+        let name = parameter.text("key")?.unwrap_or_default();
+        let value = parameter.text("value")?.unwrap_or_default();
+        draft.lose_unread(&parameter);
+
+        let option = format!("{name}={value}");
+        match (name.as_str(), value.split_once('='), DockerOption::parse(&option)) {
+            (_, _, Ok(parsed)) if parsed.name == name => options.push(option),
+            ("env", Some((name, value)), _) => drop(draft.env.insert(name.into(), value.into())),
+            ("user", ..) if draft.get("user").is_some_and(|user| *user == value) => {
+                keeps_user = false;
+            }
+            ("user", ..) => draft.withhold(
+                &parameter.path,
+                "give 'user' this account, which the agents must have too, and remove 'image-user'",
+            ),
+            (_, _, parsed) => {
+                let reason = parsed.err().unwrap_or_else(|| "its key is invalid".to_owned());
+                // It would run another program, or expose its ports on another network.
+                match ["entrypoint", "net", "network"].contains(&name.as_str()) {
+                    true => draft.withhold(&parameter.path, reason),
+                    false => draft.lose(&parameter.path, reason),
+                }
+            }
         }
     }
+    draft.set("image-user", keeps_user);
+    draft.set("docker-option", options);
     Ok(())
 }
 

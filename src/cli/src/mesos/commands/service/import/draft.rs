@@ -8,6 +8,7 @@ use service_core::definition::keys::Key;
 use service_core::definition::{Builder, Definition, Given, Spelling, file, values};
 
 use super::fields::Fields;
+use super::ports::Port;
 use crate::mesos::output::{escaped, json_text};
 
 pub const NO_EQUIVALENT: &str = "service files have no such setting";
@@ -17,6 +18,7 @@ pub struct Draft {
     keys: Vec<(&'static str, Value)>,
     pub env: BTreeMap<String, String>,
     pub labels: BTreeMap<String, String>,
+    pub ports: Vec<Port>,
     pub warnings: Vec<String>,
     pub losses: Vec<String>,
     is_withheld: bool,
@@ -56,7 +58,7 @@ impl Draft {
     }
 
     /// The service's part of the file, which the parser of service files accepts.
-    pub fn finish(&mut self, id: &str, name: &str) -> String {
+    pub fn finish(&mut self, id: &str, name: &str, routes: &str) -> String {
         let mut table = self.table(name);
         if let Err(mistake) = self.definition(name)
             && !self.is_withheld
@@ -64,10 +66,10 @@ impl Draft {
             self.withhold("the definition", mistake);
         }
         if self.is_withheld {
-            let lines = table.lines().map(|line| format!("# {line}"));
-            table = lines
-                .map(|line| line.trim_end().to_owned() + "\n")
-                .collect();
+            table = commented(&table);
+        }
+        if !routes.is_empty() {
+            table += &format!("\n# For the file of 'mesos proxy':\n{}", commented(routes));
         }
 
         let losses: String = self.losses.iter().map(loss_comment).collect();
@@ -123,6 +125,11 @@ impl Draft {
     }
 }
 
+fn commented(text: &str) -> String {
+    let lines = text.lines().map(|line| format!("# {line}"));
+    lines.map(|line| line.trim_end().to_owned() + "\n").collect()
+}
+
 pub fn loss_comment(loss: impl AsRef<str>) -> String {
     format!("# Not imported: {}\n", escaped(loss.as_ref()))
 }
@@ -151,7 +158,7 @@ fn toml_value(value: &Value) -> String {
 }
 
 /// A JSON string is a TOML string once all control characters are escaped, as they are here.
-fn toml_string(text: &str) -> String {
+pub fn toml_string(text: &str) -> String {
     let json = json_text(&text).expect("a string can be serialized");
     json.trim_end().to_owned()
 }

@@ -15,8 +15,7 @@ pub fn convert(app: &mut Fields, ports: &[Port], draft: &mut Draft) -> Result<()
     for mut check in app.objects("healthChecks")? {
         if has_check {
             draft.lose(&check.path, "a service has only one health check");
-        } else if let Some((key, value)) = probe(&mut check, ports, draft)? {
-            draft.set(key, value);
+        } else if probe(&mut check, ports, draft)? {
             schedule(&mut check, draft)?;
 
             check.skip_if("ignoreHttp1xx", |value| value == false);
@@ -28,19 +27,15 @@ pub fn convert(app: &mut Fields, ports: &[Port], draft: &mut Draft) -> Result<()
     Ok(())
 }
 
-/// The key that says what to check, or `None` after a loss.
-fn probe(
-    check: &mut Fields,
-    ports: &[Port],
-    draft: &mut Draft,
-) -> Result<Option<(&'static str, Value)>, Invalid> {
+/// Sets the keys that say what to check. Returns false after a loss.
+fn probe(check: &mut Fields, ports: &[Port], draft: &mut Draft) -> Result<bool, Invalid> {
     let protocol = check.constant("protocol")?;
     let protocol = protocol.as_deref().unwrap_or("HTTP");
     let path = check.text("path")?.unwrap_or_default();
     let (index, number) = (check.count("portIndex")?, check.count("port")?);
 
-    let probe = match protocol {
-        "COMMAND" => return command(check, draft).map(Some),
+    let (key, value) = match protocol {
+        "COMMAND" => return command(check, draft).map(|()| true),
         "TCP" | "MESOS_TCP" => ("health-tcp", Value::Bool(true)),
         "HTTP" | "MESOS_HTTP" => {
             let path = format!("/{}", path.strip_prefix('/').unwrap_or(&path));
@@ -49,36 +44,52 @@ fn probe(
         _ => {
             let reason = format!("there is no {protocol} check. Use 'health-cmd'");
             draft.lose(&check.path, reason);
-            return Ok(None);
+            return Ok(false);
         }
     };
 
     // Marathon connects from outside, and Mesos inside the container's network.
     let is_by_mesos = protocol.starts_with("MESOS_");
-    let is_meant = |port: &Port| match number.filter(|number| *number > 0) {
+    let number = number.filter(|number| *number > 0);
+    let is_meant = |port: &Port| match number {
         Some(number) if is_by_mesos => number == port.container,
         Some(number) => number == port.host,
         None => index.unwrap_or(0) as usize == port.index,
     };
-    if !ports.iter().find(|port| port.is_tcp).is_some_and(is_meant) {
-        let reason = "only the service's first TCP port can be checked. Use 'health-cmd'";
-        draft.lose(&check.path, reason);
-        return Ok(None);
-    }
+    let first = ports.iter().position(|port| port.is_tcp);
+    let port = match ports.iter().position(|port| port.is_tcp && is_meant(port)) {
+        Some(position) if Some(position) == first => Value::Null,
+        Some(position) => format!("PORT{position}").into(),
+        None if number.is_some() && (is_by_mesos || draft.get("network").is_none()) => {
+            number.into()
+        }
+        None => {
+            let reason = "its port is none of the service's TCP ports. Add it with 'health-port'";
+            draft.lose(&check.path, reason);
+            return Ok(false);
+        }
+    };
+    draft.set(key, value);
+    draft.set("health-port", port);
 
     if !is_by_mesos {
         draft.warn("the health check now connects to 127.0.0.1, so the app must listen there too");
     }
-    Ok(Some(probe))
+    if protocol == "HTTP" {
+        draft.set("health-accept-redirect", true);
+        draft.warn("on an agent of Apache Mesos, the health check now follows redirects");
+    }
+    Ok(true)
 }
 
-fn command(check: &mut Fields, draft: &mut Draft) -> Result<(&'static str, Value), Invalid> {
+fn command(check: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
     let mut command = check.object("command")?;
     let Some(script) = command.text("value")? else {
         return Err(Invalid(format!("'{}.value' is missing", command.path)));
     };
     draft.lose_unread(&command);
-    Ok(("health-cmd", Value::String(script)))
+    draft.set("health-cmd", script);
+    Ok(())
 }
 
 /// Marathon's defaults are written out, because ours would kill an app that starts slowly.

@@ -1,5 +1,7 @@
 //! An app's ports: `portDefinitions` on the agent's network, and `portMappings` on any other.
 
+use serde_json::Value;
+
 use super::container::Network;
 use super::draft::Draft;
 use super::fields::{self, Fields, Invalid};
@@ -11,13 +13,8 @@ pub struct Port {
     pub host: u32,
     pub container: u32,
     pub is_tcp: bool,
-}
-
-/// What only a load balancer or service discovery reads, and not the task.
-#[derive(Default)]
-struct Announcements {
-    service_ports: Vec<u32>,
-    names: Vec<String>,
+    /// On which marathon-lb listens for it.
+    pub service_port: u32,
 }
 
 /// `holders` are the objects that can have `portMappings`.
@@ -27,8 +24,7 @@ pub fn convert(
     network: Network,
     draft: &mut Draft,
 ) -> Result<Vec<Port>, Invalid> {
-    let mut announced = Announcements::default();
-    let defined = definitions(app, &mut announced, draft)?;
+    let defined = definitions(app, draft)?;
     let is_required = app.switch("requirePorts")?.unwrap_or(false);
 
     let has_mappings = holders.iter().any(|holder| holder.has("portMappings"));
@@ -37,16 +33,13 @@ pub fn convert(
         mappings.extend(holder.objects("portMappings")?);
     }
 
-    let ports = if network == Network::Host {
+    if network == Network::Host {
         if !mappings.is_empty() {
             draft.warn("as in Marathon, portMappings have no effect on the agent's network");
         }
         // Marathon gives one port to an app that does not mention any.
         let numbers = defined.unwrap_or_else(|| vec![0]);
-        if !is_required {
-            announced.service_ports.extend(&numbers);
-        }
-        on_host(&numbers, is_required, draft)
+        Ok(on_host(&numbers, is_required, draft))
     } else {
         if !has_mappings && network == Network::Bridge {
             mappings.push(Fields::default());
@@ -55,19 +48,19 @@ pub fn convert(
         if numbers.len() > mappings.len() {
             draft.lose("portDefinitions", "there are more than portMappings");
         }
-        announced.service_ports.extend(numbers);
-        mapped(mappings, network, &mut announced, draft)?
-    };
-
-    announced.warn(draft);
-    Ok(ports)
+        mapped(mappings, &numbers, network, draft)
+    }
 }
 
-fn definitions(
-    app: &mut Fields,
-    announced: &mut Announcements,
-    draft: &mut Draft,
-) -> Result<Option<Vec<u32>>, Invalid> {
+/// Only service discovery reads it, so it is no loss.
+fn warn_of_name(port: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
+    if let Some(name) = port.text("name")?.filter(|name| name != "default") {
+        draft.warn(format!("the port '{name}' loses its name"));
+    }
+    Ok(())
+}
+
+fn definitions(app: &mut Fields, draft: &mut Draft) -> Result<Option<Vec<u32>>, Invalid> {
     // Marathon 1.4 and earlier report the same numbers in both fields.
     let plain = app.list("ports", "port numbers", fields::count)?;
     if !app.has("portDefinitions") {
@@ -77,7 +70,7 @@ fn definitions(
     let mut numbers = Vec::new();
     for mut definition in app.objects("portDefinitions")? {
         numbers.push(definition.count("port")?.unwrap_or(0));
-        announced.names.extend(definition.text("name")?);
+        warn_of_name(&mut definition, draft)?;
         // A port of the agent serves both protocols.
         protocols(&mut definition)?;
         draft.lose_unread(&definition);
@@ -89,36 +82,46 @@ fn definitions(
 }
 
 fn on_host(numbers: &[u32], is_required: bool, draft: &mut Draft) -> Vec<Port> {
-    let Some(first) = numbers.first() else {
-        return Vec::new();
-    };
-    if numbers.len() > 1 {
-        let reason = "on the agent's network, a service gets only the first port";
-        draft.lose("portDefinitions", reason);
-    }
-
-    let number = if is_required { *first } else { 0 };
-    vec![own_port(number, draft)]
+    let ports = numbers.iter().enumerate().map(|(index, service_port)| {
+        let number = if is_required { *service_port } else { 0 };
+        own_port(index, number, *service_port)
+    });
+    let ports: Vec<_> = ports.collect();
+    set_own_ports(&ports, draft);
+    ports
 }
 
-/// The key `port`: the task listens on the agent's number.
-fn own_port(number: u32, draft: &mut Draft) -> Port {
-    match number {
-        0 => draft.set("port", true),
-        _ => draft.set("port", number),
-    }
+/// The task listens on the agent's number.
+fn own_port(index: usize, number: u32, service_port: u32) -> Port {
     Port {
-        index: 0,
+        index,
         host: number,
         container: number,
         is_tcp: true,
+        service_port,
     }
 }
 
+fn set_own_ports(ports: &[Port], draft: &mut Draft) {
+    let Some((first, others)) = ports.split_first() else {
+        return;
+    };
+    match first.host {
+        0 => draft.set("port", true),
+        number => draft.set("port", number),
+    }
+    let extra = others.iter().map(|port| match port.host {
+        0 => Value::from("any"),
+        number => Value::from(number),
+    });
+    draft.set("extra-port", extra.collect::<Vec<_>>());
+}
+
+/// Marathon 1.4 and earlier can have the service ports in `defined`.
 fn mapped(
     mappings: Vec<Fields>,
+    defined: &[u32],
     network: Network,
-    announced: &mut Announcements,
     draft: &mut Draft,
 ) -> Result<Vec<Port>, Invalid> {
     let mut ports = Vec::new();
@@ -130,10 +133,9 @@ fn mapped(
         let host = mapping.count("hostPort")?;
         let container = mapping.count("containerPort")?.unwrap_or(0);
         let (is_tcp, is_udp) = protocols(&mut mapping)?;
-        announced.names.extend(mapping.text("name")?);
-        announced
-            .service_ports
-            .extend(mapping.count("servicePort")?);
+        warn_of_name(&mut mapping, draft)?;
+        let service_port = mapping.count("servicePort")?.filter(|number| *number > 0);
+        let service_port = service_port.or(defined.get(index).copied()).unwrap_or(0);
         draft.lose_unread(&mapping);
 
         let Some(host) = host.or((network == Network::Bridge).then_some(0)) else {
@@ -143,13 +145,14 @@ fn mapped(
             );
             continue;
         };
-        if container == 0 && (index > 0 || is_udp) {
-            let reason = "containerPort 0 is possible only for the first port, with TCP";
+        // A service's own ports come first in `$PORT0`, `$PORT1` and so on.
+        if container == 0 && (!published.is_empty() || is_udp) {
+            let reason = "containerPort 0 is possible only before all other ports, with TCP";
             draft.lose(&mapping.path, reason);
             continue;
         }
         if container == 0 {
-            ports.push(own_port(host, draft));
+            ports.push(own_port(index, host, service_port));
             continue;
         }
 
@@ -168,9 +171,11 @@ fn mapped(
             host,
             container,
             is_tcp,
+            service_port,
         });
     }
 
+    set_own_ports(&ports[..ports.len() - published.len()], draft);
     draft.set("publish", [published, also_udp].concat());
     Ok(ports)
 }
@@ -185,21 +190,5 @@ fn protocols(port: &mut Fields) -> Result<(bool, bool), Invalid> {
             "'{}.protocol' must be tcp, udp or udp,tcp",
             port.path
         ))),
-    }
-}
-
-impl Announcements {
-    /// These are no losses, because Marathon assigns them to apps that never asked for any.
-    fn warn(mut self, draft: &mut Draft) {
-        self.service_ports.retain(|number| *number > 0);
-        self.service_ports.sort_unstable();
-        self.service_ports.dedup();
-        for number in self.service_ports {
-            draft.warn(format!("no load balancer will serve service port {number}"));
-        }
-
-        for name in self.names.iter().filter(|name| *name != "default") {
-            draft.warn(format!("the port '{name}' loses its name"));
-        }
     }
 }

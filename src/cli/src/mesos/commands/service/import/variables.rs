@@ -20,14 +20,21 @@ const SECRET_WORDS: [&str; 7] = [
     "APIKEY",
 ];
 
-/// Proxies that find their labels through Marathon's API.
-const PROXIES: [(&str, &str); 2] = [("HAPROXY_", "marathon-lb"), ("traefik.", "Traefik")];
+/// Names that Mesos-DNS and DC/OS give the apps of a framework with Marathon's usual name.
+const DOMAINS: [&str; 5] = [
+    ".marathon.mesos",
+    ".marathon.slave.mesos",
+    ".marathon.l4lb.thisdcos.directory",
+    ".marathon.autoip.dcos.thisdcos.directory",
+    ".marathon.containerip.dcos.thisdcos.directory",
+];
 
 /// Call it last, because it reads the draft's other keys.
 pub fn convert(app: &mut Fields, ports: &[Port], draft: &mut Draft) -> Result<(), Invalid> {
     environment(app, draft)?;
     labels(app, draft)?;
     warn_of_passwords(draft);
+    warn_of_addresses(draft);
 
     for name in mentioned_variables(draft) {
         if let Some(reason) = why_unset(&name, ports, draft) {
@@ -66,12 +73,8 @@ fn labels(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
         }
     }
 
-    for (prefix, proxy) in PROXIES {
-        if draft.labels.keys().any(|key| key.starts_with(prefix)) {
-            draft.warn(format!(
-                "{proxy} reads the labels {prefix}* from Marathon, and will not find this service"
-            ));
-        }
+    if draft.labels.keys().any(|key| key.starts_with("traefik.")) {
+        draft.warn("Traefik reads the labels traefik.* from Marathon, and will not find this service");
     }
     Ok(())
 }
@@ -91,6 +94,23 @@ fn warn_of_passwords(draft: &mut Draft) {
     }
     for place in places {
         draft.warn(format!("{place} may hold a password. Keep it out of git"));
+    }
+}
+
+fn warn_of_addresses(draft: &mut Draft) {
+    let keys = ["command", "health-cmd", "uri", "docker-option", "image"];
+    let values = draft.env.values().chain(draft.labels.values());
+    let all = keys.into_iter().flat_map(|key| texts(draft, key));
+    let all = all.chain(values.map(String::as_str));
+
+    let is_separator = |letter: char| !letter.is_ascii_alphanumeric() && !"._-".contains(letter);
+    let words = all.flat_map(|text| text.split(is_separator));
+    let names = words.map(|word| word.trim_matches(['.', '-']).to_ascii_lowercase());
+    let names = names.filter(|name| DOMAINS.iter().any(|domain| name.ends_with(domain)));
+    for name in names.collect::<BTreeSet<_>>() {
+        draft.warn(format!(
+            "{name} stops resolving when that app leaves Marathon. Use the address of 'mesos proxy'"
+        ));
     }
 }
 
@@ -127,7 +147,9 @@ fn mentioned_variables(draft: &Draft) -> BTreeSet<String> {
 
 /// `None` if the service has the variable, or if Marathon would not set it either.
 fn why_unset(name: &str, ports: &[Port], draft: &Draft) -> Option<&'static str> {
-    let is_own_port = ["PORT", "PORT0"].contains(&name) && draft.get("port").is_some();
+    let extra = draft.get("extra-port").and_then(Value::as_array);
+    let mut own = (0..=extra.map_or(0, Vec::len)).map(|position| format!("PORT{position}"));
+    let is_own_port = draft.get("port").is_some() && (name == "PORT" || own.any(|one| one == name));
     if is_own_port || draft.env.contains_key(name) {
         return None;
     }
