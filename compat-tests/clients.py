@@ -158,7 +158,7 @@ def mesos_dns():
 
 
 def go_for_plugins() -> None:
-    """Only checks the tools: the suite downloads the modules with the commands of docs/plugins/go.md."""
+    """Only checks the tools: the suite downloads the modules with the commands of docs/plugins.md."""
     need("go", "golang-go")
     need("protoc", "protobuf-compiler")
     version = subprocess.run(["go", "env", "GOVERSION"], capture_output=True, text=True, check=False).stdout.strip()

@@ -31,6 +31,18 @@ def checks(found: Json, **wanted: str) -> list[Json]:
     return [check for check in found["checks"] if wanted.items() <= check.items()]
 
 
-def blocks(page: str, language: str) -> list[str]:
-    """The code blocks of a page under docs/."""
-    return re.findall(rf"(?ms)^```{language}\n(.*?)^```", (REPOSITORY / "docs" / page).read_text())
+def section(place: str) -> str:
+    """A page under docs/, or one of its `##` sections if `place` is `PAGE#HEADING`."""
+    page, _, heading = place.partition("#")
+    text = (REPOSITORY / "docs" / page).read_text()
+    if not heading:
+        return text
+
+    _, found, rest = text.partition(f"\n## {heading}\n")
+    assert found, f"{page} has no section '{heading}'"
+    return rest.partition("\n## ")[0]
+
+
+def blocks(place: str, language: str) -> list[str]:
+    """The code blocks of a `section`."""
+    return re.findall(rf"(?ms)^```{language}\n(.*?)^```", section(place))

@@ -184,7 +184,7 @@ def test_jobs_of_2_and_4_cpus_start_beside_a_batch_team(target, daemons, server,
 
 
 class DocumentedSingularity(Singularity):
-    PAGE = REPOSITORY / "docs/frameworks/singularity.md"
+    PAGE = REPOSITORY / "docs/frameworks/existing.md"
 
     def block(self, language):
         text = re.search(rf"^```{language}\n(.*?)^```", self.PAGE.read_text(), re.M | re.S)[1]

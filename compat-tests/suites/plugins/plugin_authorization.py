@@ -14,6 +14,7 @@ from harness.auth_plugins import EVERYTHING, PASSWORD, login, rule, set_policy, 
 from harness.long import long
 from harness.operator import Operator
 from harness.pid_scheduler import PidScheduler
+from harness.plugin_command import section
 from harness.plugins import modules
 from harness.sim_agent import SimAgent
 from harness.v1_scheduler import V1Scheduler
@@ -359,7 +360,7 @@ def test_an_unknown_authorizer_is_refused_at_startup(tmp_path, program, flag, te
 
 def test_the_documented_answer_is_valid(site):
     master, plugin, _ = site
-    page = (clusters.REPOSITORY / "docs/plugins/authorization.md").read_text()
+    page = section("plugins/kinds.md#Authorizers")
     answer = json.loads(page.split("```json")[1].split("```")[0])
     set_policy(plugin, {"documented": answer["rules"]}, lifetime=answer["lifetime_seconds"])
     with framework(master, principal="documented", roles=["eng/web"]) as scheduler:

@@ -7,14 +7,14 @@ import subprocess
 import pytest
 
 from harness.batch import Batch
-from harness.cluster import BIN_DIR, CACHE, REPOSITORY, OurAgent, OurMaster, plain_environment
+from harness.cluster import BIN_DIR, CACHE, OurAgent, OurMaster, plain_environment
 from harness.long import long_with
 from harness.module_agent import with_variables
-from harness.plugin_command import blocks, checks, report
+from harness.plugin_command import blocks, checks, report, section
 
 pytestmark = [pytest.mark.ours_only("Apache Mesos has no plug-in programs"), *long_with(CACHE / "go-for-plugins"),
               pytest.mark.needs("mesos", "mesos-plugin", "mesos-master", "mesos-agent")]
-PAGE = "plugins/go.md"
+PAGE = "plugins.md#An example in Go"
 TASKS, UPGRADES = 200, 5
 # Four calls at a time, of 250 ms each. Labels are asked for all tasks at once, and variables as the launches proceed.
 WORKERS = '''package main
@@ -64,7 +64,7 @@ def example(tmp_path_factory):
 def start(daemons, directory):
     """An agent with the page's configuration, and a framework."""
     (directory / "modules.json").write_text(blocks(PAGE, "json")[0].replace("/opt/site", str(directory)))
-    flags = re.search("Start the agent with `(.*?)`", (REPOSITORY / "docs" / PAGE).read_text())[1].replace("/opt/site", str(directory))
+    flags = re.search("Start the agent with `(.*?)`", section(PAGE))[1].replace("/opt/site", str(directory))
     master = daemons(OurMaster({"allocation_interval": "50ms"})).start()
     agent = daemons(OurAgent(master.address, dict(re.findall(r"--(\w+)=(\S+)", flags), resources="cpus:64;mem:65536"))).start()
     return agent, Batch(master.address, "batch")

@@ -15,6 +15,7 @@ from harness.long import long
 from harness.messages import REPOSITORY, internal, resources
 from harness.own_cluster import OwnCluster
 from harness.pid_scheduler import PidScheduler
+from harness.plugin_command import section
 from harness.plugins import Plugin, modules
 from harness.tasks import command_task
 from harness.v1_tasks import MULTI, NO_FILTER, dev, group, shown, task, with_executor
@@ -155,7 +156,7 @@ def test_a_module_with_only_agent_hooks_changes_nothing(master_with, agents, sch
 
 def example(root):
     """Installs the manual's example below `root`, and returns the master's flags and environment."""
-    page = (REPOSITORY / "docs/plugins/master-hooks.md").read_text()
+    page = section("plugins/kinds.md#Master hooks")
     blocks = dict(re.findall(r"(?ms)^```(\w+)\n(.*?)^```", page))
     subprocess.run([REPOSITORY / "scripts/packaging/bindings", root], check=True)
     directory = root / "opt/registry"

@@ -11,6 +11,7 @@ from harness.cluster import REPOSITORY
 from harness.long import long
 from harness.module_agent import library
 from harness.own_cluster import OwnCluster
+from harness.plugin_command import section
 from harness.plugins import Plugin, modules, write_atomically
 from harness.shown_output import step
 from harness.tasks import command_task
@@ -85,7 +86,7 @@ def fail(plugin, agent, method, behavior, error):
 
 
 def test_the_example_of_the_manual_runs_as_written(site, tmp_path):
-    page = (REPOSITORY / "docs/plugins/first-plug-in.md").read_text()
+    page = section("plugins.md#Write a plug-in")
     blocks = dict(re.findall(r"(?ms)^```(\w+)\n(.*?)^```", page))
     assert len(blocks["python"].splitlines()) < 40
     subprocess.run([REPOSITORY / "scripts/packaging/bindings", tmp_path], check=True)
@@ -102,7 +103,7 @@ def test_the_example_of_the_manual_runs_as_written(site, tmp_path):
     cluster = site(environment=environment, **flags)
     cluster.wait_revocable_cpus(2)
 
-    metrics = step("plugins/first-plug-in.md", "check")
+    metrics = step("plugins.md", "check")
     script = metrics.script.replace("localhost:5051", cluster.agent.address)
     # jq 1.7 and later print 1.0 as they read it.
     metrics.check(lambda: subprocess.getoutput(script).replace(".0", ""))

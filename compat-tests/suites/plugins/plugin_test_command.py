@@ -108,14 +108,14 @@ def parameters(page):
 
 
 def test_the_registry_example_passes(tmp_path):
-    page = "plugins/master-hooks.md"
+    page = "plugins/kinds.md#Master hooks"
     output = run_example(tmp_path, page, "registry", " ".join(["mesos plugin test registry.py", *parameters(page)]))
     assert re.search(r"^ok +DecorateLaunchLabels \(200\) ", output, re.M), output
     assert output.endswith("\nPassed: 0 failures, 0 warnings\n")
 
 
 def test_the_estimator_example_passes(tmp_path):
-    test = step("plugins/first-plug-in.md", "test")
+    test = step("plugins.md", "test")
     output = test.check(run_example(tmp_path, test.page, "spare", test.script))
     assert re.search(r"^ok +Estimate +\d+ ms  With 3 executors, the agent also offers: cpus\{REV\}:7$", output, re.M), output
     assert output.endswith("\nPassed: 0 failures, 0 warnings\n")
@@ -132,7 +132,7 @@ def test_protos_writes_the_whole_contract_unchanged_and_all_that_it_imports(tmp_
 
 
 def test_the_strict_priority_example_passes_for_a_user_other_than_root(temporary):
-    options = parameters("plugins/allocation.md")
+    options = parameters("plugins/built-in.md#Strict priority")
     temporary.chmod(0o777)
     shutil.copy(BIN_DIR / "mesos-strict-priority", temporary)
     # The user may not be able to reach the build directory.
@@ -146,7 +146,7 @@ def test_the_strict_priority_example_passes_for_a_user_other_than_root(temporary
 
 
 def test_the_authorizers_example_response_passes(tmp_path):
-    source = f"def GetPermissions(request, context): return {json.loads(blocks('plugins/authorization.md', 'json')[0])!r}"
+    source = f"def GetPermissions(request, context): return {json.loads(blocks('plugins/kinds.md#Authorizers', 'json')[0])!r}"
     plugin = Plugin(tmp_path, "rules", ["AUTHORIZER"], source)
     found = report(plugin.path, "--daemon=master", "--principal=carol", "--burst=0")
     assert re.fullmatch("For carol, .* Allowed: run_tasks as nobody. Denied: .*run_tasks as root", messages(found)["GetPermissions"])
@@ -156,7 +156,7 @@ def test_the_authorizers_example_response_passes(tmp_path):
 def test_no_page_has_an_example_program_without_a_test():
     pages = [str(page.relative_to(REPOSITORY / "docs")) for page in (REPOSITORY / "docs").glob("plugins*/*.md")]
     examples = [page for page in ["plugins.md", *sorted(pages)] for _ in blocks(page, "(?:python|go|rust)")]
-    assert examples == ["plugins/first-plug-in.md", "plugins/go.md", "plugins/master-hooks.md"]
+    assert examples == ["plugins.md", "plugins.md", "plugins/kinds.md"]
 
 
 def test_every_method_of_every_kind_is_called_and_nothing_is_left(tmp_path, temporary):

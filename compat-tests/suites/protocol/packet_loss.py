@@ -1,4 +1,4 @@
-"""Real packet loss between masters, agents and drivers in network namespaces (docs/internals/links.md).
+"""Real packet loss between masters, agents and drivers in network namespaces (docs/reference/connections.md).
 
 The long cases mostly wait, so each runs its scenarios side by side, in a thread and a network each.
 """

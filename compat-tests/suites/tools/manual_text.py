@@ -12,7 +12,7 @@ from harness.messages import message_class
 
 pytestmark = [pytest.mark.basic, pytest.mark.ours_only("the manual is ours")]
 README = REPOSITORY / "README.md"
-SUMMARY = REPOSITORY / "docs/SUMMARY.md"
+CONTENTS = REPOSITORY / "docs/README.md"
 DOCS = sorted((REPOSITORY / "docs").rglob("*.md"))
 PAGES = [README, *(REPOSITORY / name for name in ("ARCHITECTURE.md", "CHANGELOG.md", "compat-tests/kit/README.md", "src/simulator/README.md")), *DOCS]
 GUIDES = [
@@ -91,8 +91,8 @@ def test_bold_text_ends_in_its_paragraph():
 
 
 def test_the_contents_list_every_page_once():
-    listed = [target for target, _ in links(SUMMARY) if target.is_relative_to(SUMMARY.parent)]
-    assert sorted([SUMMARY, *listed]) == DOCS
+    entries = re.findall(r"(?m)^ *- \[.*\]\((?!\.\./)(.*)\)$", CONTENTS.read_text())
+    assert sorted([CONTENTS, *(CONTENTS.parent / path for path in entries)]) == DOCS
 
 
 @pytest.mark.parametrize("question, answer", [
@@ -174,7 +174,8 @@ def test_our_files_in_the_map_of_the_upstream_source_exist():
 
 
 def test_source_files_named_for_contributors_exist():
-    named = re.findall(r"[\w-]+/src[\w/]*(?:\.rs)?", (REPOSITORY / "docs/contributing.md").read_text())
+    text = (REPOSITORY / "docs/contributing.md").read_text() + (REPOSITORY / "ARCHITECTURE.md").read_text()
+    named = re.findall(r"[\w-]+/src[\w/]*(?:\.rs)?", text)
     assert named
     assert [path for path in named if not (REPOSITORY / "src" / path).exists()] == []
 

@@ -19,6 +19,14 @@
 //! unless the session continues.
 //!
 //! Apache Mesos sends no greeting. The [`Resend`] rules of the messages in doubt then decide.
+//!
+//! If a replacement stalls before any answer, the wait for the next one doubles.
+//!
+//! Messages to a peer without a link use a temporary connection. If that is still opening when a
+//! new link starts, the link sends them first. If it has been opening for a second or more, they
+//! are dropped, and the peer's registration reconciles its state.
+//!
+//! docs/reference/connections.md says what operators see of all this.
 
 mod registration;
 mod resend;

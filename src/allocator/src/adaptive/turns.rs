@@ -5,6 +5,20 @@
 //!
 //! During a turn, agents on which tasks end are withheld from those who come after the client in the allocation order. That is all such
 //! agents in the first interval, and then only those with the most room. Times are counted in allocation intervals.
+//!
+//! * Turns alternate between the client that is furthest below its share and the client that has
+//!   waited longest.
+//! * While tasks end, a turn starts every 10 to 45 intervals. A turn lasts up to 15 intervals.
+//! * A subscription, revive or launch starts an extra turn. After three extra turns without a
+//!   launch, a client gets one per 45 intervals.
+//! * A turn gives up an agent on which no task ends for 5 intervals.
+//! * For the first 5 intervals of a turn, other clients under the same quota limit can get no
+//!   offers.
+//!
+//! `scripts/bench sharing` compares both policies with Apache Mesos 1.11.0, and draws
+//! docs/reference/sharing.svg. It measures each bar for about a minute on a two-core machine, with
+//! a real master, model schedulers and 20 simulated agents of 8 CPUs, or 100 agents for quota with
+//! ports.
 
 mod order;
 mod withheld;

@@ -3,6 +3,10 @@
 //! The master may still have a link to an earlier process at that address. It would answer on that
 //! link, and take the link's break for the exit of the new process. The first such message of a
 //! session therefore waits for [`Link::verify_peer`](super::Link::verify_peer).
+//!
+//! A predecessor that runs Mesos in Rust is then disconnected before the new process is registered.
+//! If the check fails twice, the master handles the registration anyway, and a later break of the
+//! old link disconnects the new process.
 
 use proto::Fields;
 use proto::numbers::mesos::scheduler::call;

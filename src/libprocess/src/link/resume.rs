@@ -10,6 +10,14 @@
 //!                  |   +--(failed after CONNECT_TIMEOUT)--> broken
 //!                  +---+--(failed earlier, or a master has been silent)
 //! ```
+//!
+//! Attempts are repeated whatever the error. Agents and drivers learn of a new master from
+//! ZooKeeper, so they need no quick verdict. If their new connection to a master stays silent, they
+//! treat that as a stall: they keep the session and the queued messages, and go on trying.
+//!
+//! If a link to a master breaks during the attempts, the messages that were queued meanwhile get a
+//! temporary connection, unless another process has answered. Our v0 driver links to the master
+//! again with its next call.
 
 use std::time::Duration;
 

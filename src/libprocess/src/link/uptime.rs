@@ -1,4 +1,9 @@
 //! Whether a peer's uptime shows that it is a successor.
+//!
+//! If only pings, acknowledgements and rescinded offers were unconfirmed, the sender keeps its old
+//! socket to an Apache peer until the peer answers on it or registers again. A rebooted machine
+//! resets that socket within two minutes, but so can a NAT gateway or a firewall. After a reset,
+//! the sender therefore reads the peer's uptime from `/metrics/snapshot`, without credentials.
 
 use std::time::Duration;
 

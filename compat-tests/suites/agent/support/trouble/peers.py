@@ -36,7 +36,7 @@ EXCUSES = [
             "every job on a new volume finished",
             "database-during runs with its rows",
         ],
-        page="frameworks/lost-tasks.md",
+        page="frameworks/statuses.md",
         text="A launch on a disk that hangs | TASK_DROPPED after [1 minute]",
     ),
     Excuse(

@@ -11,6 +11,14 @@
 //!
 //! Some third-party drivers never answer, so nothing waits for an answer, and there is no deadline.
 //! Only a new executor that no message has ever reached is given up.
+//!
+//! After the answer, the agent takes the updates that it has missed, and repeats its kills and the
+//! launches that the executor lacks. It repeats a launch only if the answer is certainly newer than
+//! that launch.
+//!
+//! An executor answers on a new connection. Our executors and our `libmesos.so` keep the old one
+//! until the agent has replied, and answer there if the new one fails, for example because of a
+//! firewall rule or an expired certificate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

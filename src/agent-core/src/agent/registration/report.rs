@@ -6,6 +6,51 @@
 //!
 //! Reports are numbered, and a master of Mesos in Rust names the one that it has applied. With other masters, the
 //! agent must guess which report an answer belongs to.
+//!
+//! # Numbered reports
+//!
+//! A partition can delay a report until it is outdated, or until the agent has restarted. If the
+//! master's answer does not name the latest report of this process, the agent reports again at the
+//! next ping. A retry with the same content keeps its number, until that number is answered. While
+//! a report waits for the registry, the master keeps the newest report that differs from it, and
+//! applies that next.
+//!
+//! A delayed report can even reach a later leader, and then lacks the tasks of the leaders in
+//! between. So the agent counts itself as registered only once the answer names a report that it
+//! has sent since it detected this master. Until then, a leader that has recovered the agent from
+//! the registry adopts the further tasks of a newer report, instead of killing them as lost, also
+//! after a broken link. It does not answer a KILL or a reconciliation for an unknown task that such
+//! a report could list.
+//!
+//! The number travels in the header `Libprocess-Tag`, after a random ID of the agent's process.
+//! Apache Mesos ignores the header. Under its master, the agent takes any answer for the answer to
+//! its latest report. Our master cannot tell which of two reports without a number is newer. Until
+//! the agent confirms an answer, the master adopts the further tasks of either, and asks the agent
+//! whether they still run.
+//!
+//! A numbered answer also tells the agent that this master kills the tasks that it has given up.
+//! When a ping says that the agent is disconnected, the agent then reregisters at once, and ends no
+//! task itself.
+//!
+//! # Late launches
+//!
+//! A launch can arrive after its link has broken and the master has reported its task as lost. The
+//! framework may have used that ID again, and a status update names only the ID. Each launch
+//! therefore names the report that the master has applied, in the same header.
+//!
+//! | The launch arrives | The agent |
+//! |---|---|
+//! | Before the agent reregisters | Lists the task in its report |
+//! | Before the answer | Reports again, unless the answer shows that the master lists the task |
+//! | After the answer | Ignores the launch |
+//!
+//! The agent then confirms the answer. Until that confirmation, the master refuses the IDs of the
+//! agent's lost tasks on that agent. It kills a lost task that the agent reports, and refuses its
+//! ID until it has ended.
+//!
+//! The agent cannot recognize a late launch if the broken link also delivers the answer that
+//! preceded that launch. The task then starts, and the master kills it at its first update, unless
+//! the framework has used its ID again on that agent.
 
 use std::hash::{DefaultHasher, Hasher as _};
 
