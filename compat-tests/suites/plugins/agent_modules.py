@@ -1,9 +1,12 @@
 """The modules that Apache Mesos ships for its agent, which ours has built in: a container logger, oversubscription."""
 import json
+import re
 import shutil
 
 import pytest
 
+from harness.module_agent import Node
+from harness.plugin_command import blocks, section
 from harness.tasks import command_task
 from harness.v1_scheduler import capabilities
 from harness.v1_tasks import dev
@@ -40,6 +43,19 @@ def test_the_output_of_a_task_is_rotated_before_it_is_too_large(cluster, v1, env
     numbers = [int(line.split()[1]) for line in text[1:-1] if line.startswith("line ")]
     assert numbers == list(range(numbers[0], 6001)), "nothing is lost between the files"
     assert not (sandbox / "stdout.3").exists()
+
+
+@pytest.mark.skipif(not shutil.which("logrotate"), reason="needs logrotate")
+def test_the_logger_of_the_manual_rotates_output(daemons, tmp_path):
+    page = "plugins/built-in.md"
+    (tmp_path / "modules.json").write_text(blocks(page, "json")[0])
+    flags = re.search("Start the agent with `(.*?)`", section(page))[1]
+    flags = dict(re.findall(r"--(\w+)=(\S+)", flags.replace("/etc/mesos", str(tmp_path))))
+    node = Node(daemons, **flags)
+
+    # The task ends once its first 20 MB are in another file.
+    node.launch("writes", "head -c 25000000 /dev/zero; until [ -e stdout.1 ]; do sleep 0.1; done")
+    node.scheduler.update_to("writes", "TASK_FINISHED")
 
 
 def test_tasks_on_oversubscribed_resources_go_when_the_machine_is_too_busy(cluster, v1):

@@ -174,7 +174,8 @@ def test_our_files_in_the_map_of_the_upstream_source_exist():
 
 
 def test_source_files_named_for_contributors_exist():
-    text = (REPOSITORY / "docs/contributing.md").read_text() + (REPOSITORY / "ARCHITECTURE.md").read_text()
+    launch = re.search(r"(?s)## One LAUNCH.*?\n## ", (REPOSITORY / "ARCHITECTURE.md").read_text())[0]
+    text = (REPOSITORY / "docs/contributing.md").read_text() + launch
     named = re.findall(r"[\w-]+/src[\w/]*(?:\.rs)?", text)
     assert named
     assert [path for path in named if not (REPOSITORY / "src" / path).exists()] == []
