@@ -2,6 +2,7 @@
 
 import contextlib
 import ctypes
+import pwd
 import re
 import subprocess
 import tarfile
@@ -15,6 +16,7 @@ from harness.hosts import ENVIRONMENT, Host
 from harness.scripted_registry import Registry, layer, special
 from harness.shown_output import Step, steps, without_run_progress
 from harness.waiting import eventually
+from suites.tools.support.terminal import PROGRAMS
 
 pytestmark = [
     pytest.mark.ours_only("the manual is ours"),
@@ -26,8 +28,9 @@ VARYING = [r"(agent2\.)?localhost"]
 
 
 class Reader:
-    def __init__(self, shell, output):
+    def __init__(self, shell, output, user):
         self.shell = shell
+        self.user = user
         self.output = output
         self.steps = []
 
@@ -62,22 +65,26 @@ class Reader:
 
 
 @pytest.fixture
-def reader(tmp_path):
+def reader(tmp_path, user):
     with own_network(), contextlib.ExitStack() as stack:
         host = Host("master1", shared=[BIN_DIR])
         stack.callback(host.remove)
         # The reader has tried the README's cluster without root.
-        host.run("rm -rf /tmp/mesos /tmp/mesos-0 /tmp/mesos-agent2; install -d -o nobody /tmp/mesos /tmp/mesos/work")
+        host.run("rm -rf /tmp/mesos /tmp/mesos-*; install -d -o nobody /tmp/mesos /tmp/mesos/work")
+        host.run(f"mkdir -p {PROGRAMS}; mount --bind {BIN_DIR.resolve()} {PROGRAMS}")
+        host.run(f"chown {user} ~")
+        group = pwd.getpwnam(user).pw_gid
+        login = ["setpriv", f"--reuid={user}", f"--regid={group}", "--init-groups"]
         with open(f"/proc/{host.pid}/ns/net") as network:
             assert ctypes.CDLL(None).setns(network.fileno(), NEW_NETWORK) == 0
         registry = stack.enter_context(Registry())
         links = b"".join(special(f"bin/{name}", tarfile.SYMTYPE, linkname="sh") for name in ("ls", "httpd"))
         registry.publish("busybox", registry.manifest(links + layer({"only-in-the-image": b""})))
-        environment = ENVIRONMENT | {"PATH": f"{BIN_DIR.resolve()}:{ENVIRONMENT['PATH']}", "MESOS_DOCKER_REGISTRY": f"http://{registry.address}"}
+        environment = ENVIRONMENT | {"PATH": f"{PROGRAMS}:{ENVIRONMENT['PATH']}", "MESOS_DOCKER_REGISTRY": f"http://{registry.address}"}
         output = tmp_path / "output"
         with output.open("a") as file:
-            shell = subprocess.Popen([*host.enter, "bash", "-e"], env=environment, stdin=subprocess.PIPE, stdout=file, stderr=file, text=True)
-        yield Reader(shell, output)
+            shell = subprocess.Popen([*host.enter, *login, "bash", "-e"], env=environment, stdin=subprocess.PIPE, stdout=file, stderr=file, text=True)
+        yield Reader(shell, output, user)
         print(output.read_text())
     shell.communicate()
 
@@ -92,8 +99,11 @@ def follow(reader):
     assert "hello" in reader.enter("task").splitlines()
     failure = reader.enter("failure")
     assert "DB_URL is not set\nexit status 3\n" in failure and "TASK_FAILED" in failure
-    image = reader.enter("image")
-    assert "hello from the image" in image and "only-in-the-image" in image and "rootfs" not in image
+    if reader.user == "root":
+        image = reader.enter("image")
+        assert "hello from the image" in image and "only-in-the-image" in image and "rootfs" not in image
+    else:
+        assert reader.steps.pop(0).label == "image"
     reader.enter("agent")
     service = reader.enter("service", until="3/3 healthy")
     assert "healthy on localhost:" in service and "healthy on agent2.localhost:" in service
@@ -108,6 +118,13 @@ def follow(reader):
     assert reader.steps == []
 
 
+@pytest.mark.parametrize("user", ["nobody"])
+def test_the_tutorial_reaches_its_drain_without_root(reader):
+    start_cluster(reader)
+    follow(reader)
+
+
+@pytest.mark.parametrize("user", ["root"])
 def test_the_tutorial_leads_to_three_replicas_and_a_drain_without_an_outage(reader):
     """It does so a second time too, and leaves a cluster that the next guide can use."""
     for _ in range(2):
