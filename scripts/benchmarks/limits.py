@@ -5,6 +5,7 @@ a goal, so a row in which we are slower than 1.11.0 gets a limit below 1. A RATI
 divided by ours, in the same run. `sharing` and `largest-mix` check behavior, and have none here.
 Ratios depend on the size of the cluster, so a run below the default size can miss them. They also
 depend on the machine, so start from the worst figure in docs/performance.md.
+Most limits detect a factor of about two; those of `failover`'s duration and `storm`'s share, three.
 """
 from .working_day import workload as day
 

@@ -1,6 +1,10 @@
 """The agent's live heap does not grow with the number of tasks that it has run.
 
 scripts/test --soak sets COMPAT_HEAP_TASKS to 20,000. A short run finds only large leaks.
+
+The manual's 10 KB for an ended task allows for long task IDs and a long `--work_dir`. With IDs of
+7 characters, `malloc` holds about 5.5 KB until the sandbox is deleted. About 1.2 KB of that stays,
+for the launch times of the last 4,096 containers.
 """
 
 import os

@@ -13,9 +13,10 @@ from harness.batch import Batch
 from harness.cli import Mesos
 from harness.cluster import OurAgent, OurMaster
 from harness.election import path, zookeeper  # noqa: F401
-from harness.ensemble import Ensemble, manual_blocks, run, wait_finding
+from harness.ensemble import Ensemble, run, wait_finding
 from harness.long import long
 from harness.procedures import follow
+from harness.shown_output import step
 from harness.waiting import eventually, never
 
 pytestmark = [
@@ -105,7 +106,7 @@ def test_a_restore_brings_back_no_order_that_kills_tasks(start, tmp_path, order)
     mistyped = run(mesos, f"mesos registry restore {backup} --yes --work-dir {tmp_path}/typo")
     assert "has no replicated log" in mistyped.stderr
     assert "Restored" not in mistyped.stdout
-    (restore,) = (block for block in manual_blocks("guides/backup.md") if "registry restore" in block)
+    restore = step("guides/backup.md", "restore").script
     for master in site.masters:
         shutil.copy(backup, master.work_dir)
         run(mesos, restore.replace("/var/lib/mesos", str(master.work_dir))).check_returncode()
@@ -141,7 +142,7 @@ def test_the_remedies_for_a_dead_zookeeper_and_for_lost_disks_keep_a_task(start,
         master.kill()
         shutil.rmtree(master.work_dir / "replicated_log")
     wait_finding(mesos, "quorum_lost")
-    (restore,) = (block for block in manual_blocks("guides/backup.md") if "registry restore" in block)
+    restore = step("guides/backup.md", "restore").script
     for master in site.masters:
         master.stop()
         shutil.copy(backup, master.work_dir)

@@ -1,4 +1,4 @@
-"""What waits in the master for a rate limit, a plug-in, or a peer that has stopped reading or writing (docs/reference/load.md)."""
+"""What waits in the master for a rate limit, a plug-in, or a peer that has stopped reading or writing (docs/reference/requirements.md)."""
 
 import concurrent.futures
 import contextlib

@@ -1,4 +1,4 @@
-"""What continues while the master's core is stuck in a call, and what ends it (docs/reference/load.md)."""
+"""What continues while the master's core is stuck in a call, and what ends it (docs/reference/requirements.md)."""
 
 import contextlib
 import select

@@ -1,4 +1,4 @@
-"""docs/guides/passwords.md: what a reload of credentials does to clients that are connected."""
+"""docs/operate/tls-and-acls.md: what a reload of credentials does to clients that are connected."""
 
 import json
 import signal

@@ -21,6 +21,14 @@ from harness.shown_output import step, steps
 from suites.tools.support.machines import MARKS, MASTERS, machines, site  # noqa: F401
 
 pytestmark = [*MARKS, long]
+AGENTS = "operate/agents.md"
+#: The blocks of that page that add and remove an agent.
+SCALING = {"start", "added", "load", "volumes", "empty", "keep", "stop", "gone", "removed"}
+SECURE = "operate/tls-and-acls.md"
+
+
+def labels(page):
+    return {one.label for one in steps(page)}
 
 
 def registry_on(host):
@@ -69,7 +77,7 @@ def test_images_come_from_the_default_registry_a_private_one_and_a_mirror(
 
 
 def test_an_agent_is_added_and_removed_under_a_service(site):
-    with site.reading("guides/autoscale.md") as page:
+    with site.reading(AGENTS, only=SCALING) as page:
         site.install_agent("agent2")
         page.do("start", "agent2")
         page.see("added")
@@ -77,12 +85,12 @@ def test_an_agent_is_added_and_removed_under_a_service(site):
         page.see("load")
 
         page.do("volumes")
-        page.do("drain")
-        page.do("undo")
-        site.run(page.script("drain"))
+        page.do("empty")
+        page.do("keep")
+        site.run(page.script("empty"))
         page.do("stop", "agent2")
         page.do("gone")
-        page.see("check")
+        page.see("removed")
     site.wait("mesos doctor")
 
 
@@ -90,7 +98,7 @@ def test_an_agent_is_added_and_removed_under_a_service(site):
 def test_an_agent_changes_its_rack_with_its_task_and_then_its_id(site):
     site.start_service(1)
     before = running_tasks(site)
-    with site.reading("operate/agents.md") as page:
+    with site.reading(AGENTS, only=labels(AGENTS) - SCALING) as page:
         page.do("preflight", "agent1")
         page.do("restart", "agent1")
         site.wait_registered()
@@ -255,11 +263,11 @@ def test_a_task_survives_a_restore_and_its_undoing(machines):
 def test_prometheus_scrapes_all_daemons_and_old_logs_are_deleted(machines):
     machines.start_three_masters()
     machines.start_agent()
-    (config,) = blocks("guides/monitor.md", "yaml")
-    (secured,) = blocks("guides/monitor.md", "yaml secured")
+    (config,) = blocks("operate/logs.md", "yaml")
+    (secured,) = blocks("operate/logs.md", "yaml secured")
     path = "/etc/prometheus/prometheus.yml"
 
-    with machines.reading("guides/monitor.md") as page:
+    with machines.reading("operate/logs.md") as page:
         page.see("metrics")
         for text in config + secured, config + "global: {scrape_interval: 5s}":
             machines.write(path, text)
@@ -275,7 +283,7 @@ def test_prometheus_scrapes_all_daemons_and_old_logs_are_deleted(machines):
 
 
 def test_a_certificate_is_created_for_a_new_machine_and_another_is_renewed(machines):
-    create = steps("operate/tls-and-acls.md")[0].script
+    create = steps(SECURE)[0].script
     machines.run("rmdir /etc/mesos/private\n" + create.replace("-days 365 ", "-days 10 "))
     settings = ["ENABLED=true", "SUPPORT_DOWNGRADE=true"]
     for file in "key", "cert", "ca":
@@ -325,19 +333,20 @@ def test_a_password_is_rotated_under_a_service_and_then_revoked(machines):
     start_scheduler("OLD")
     task = machines.run("pidof sleep", "agent1")
 
-    with machines.reading("guides/passwords.md") as page:
-        set_entries(json.loads(blocks("guides/passwords.md", "json")[0]))
-        page.do("reload")
-        page.see("reloaded")
+    rotation = {label for label in labels(SECURE) if label.startswith("password-")}
+    with machines.reading(SECURE, only=rotation) as page:
+        set_entries(json.loads(blocks(SECURE, "json")[0]))
+        page.do("password-reload")
+        page.see("password-reloaded")
         machines.wait("! kill $(cat scheduler)")
         start_scheduler("NEW")
 
         set_entries({"principal": "web", "secret": "NEW"})
-        page.do("reload")
+        page.do("password-reload")
         machines.wait("curl -si -u web:OLD -d '' master1:5050/api/v1 | grep '401 Unauthorized'")
-        page.see("check")
+        page.see("password-check")
 
         set_entries()
-        page.do("reload")
-        page.see("revoked")
+        page.do("password-reload")
+        page.see("password-revoked")
     assert machines.run("pidof sleep", "agent1") == task

@@ -2,6 +2,9 @@
 //!
 //! Once an orphan's tasks are reported as ended, their framework may launch them again at once. If the orphan is still being
 //! stopped, two copies would then use the same ports and data.
+//!
+//! A launch's wait does not count toward `--executor_registration_timeout`. Running tasks, kills,
+//! nested and standalone containers, and the reregistration of an agent with an ID do not wait.
 
 use std::collections::BTreeSet;
 

@@ -13,6 +13,22 @@
 //! * [`http`]: the endpoints and APIs; [`views`]: what they show, built from snapshots; [`metrics`];
 //!   [`webui`]: the pages for people.
 //!
+//! # Under load
+//!
+//! * Pings, heartbeats, `/health`, the replicated log and the ZooKeeper session do not need the
+//!   core, and continue during a long call.
+//! * The peers' deadlines grow by twice the longest wait of an input, including the wait in the
+//!   queue of TLS handshakes. If inputs wait up to 3 s, a timeout of 60 s ends after 66 s.
+//! * A round of allocation yields to calls after about 1,000 offers. Quota and fair shares still
+//!   hold, and the next `--allocation_interval` starts when the round ends.
+//! * While many registrations wait, calls, status updates and allocation can overtake them, for up
+//!   to half of the core's time. Each agent's messages keep their order.
+//! * Waiting input counts against memory budgets. At a budget, the master stops reading and drops
+//!   no message. Each connection also has a small buffer, and only descriptors limit their number.
+//! * A call that has arrived whole runs even if its client has disconnected. A successor's
+//!   SUBSCRIBE waits for such calls, indefinitely if they are behind `--rate_limits`. Meanwhile
+//!   they go ahead of other frameworks' calls under the same rate limit.
+//!
 //! Upstream: src/master/{main,master,http}.cpp.
 
 pub mod allocation_policy;

@@ -153,11 +153,11 @@ class Machines:
         self.wait(f"grep '{replicas}/{replicas} healthy' web.log")
 
     @contextlib.contextmanager
-    def reading(self, path: str) -> Iterator["Page"]:
-        """Fails if the test leaves out a block of the page."""
+    def reading(self, path: str, only: set[str] | None = None) -> Iterator["Page"]:
+        """Fails if the test leaves out a block of the page, or of its part with these labels."""
         page = Page(self, path)
         yield page
-        assert page.used == {one.label for one in steps(path)}
+        assert page.used == (only or {one.label for one in steps(path)})
 
 
 class Page:

@@ -1,7 +1,22 @@
 //! Log lines for the authors of frameworks: a common mistake, and its cure.
 //!
 //! Handlers come here on subscription, or after something has gone wrong. A hint decides nothing and changes no
-//! response. Its topic is the `reason` of its record.
+//! response. Its topic is the `reason` of its record:
+//!
+//! * `unacknowledged_update`, `unacknowledged_operation`: an agent resends a status, and neither it
+//!   nor the framework has just reconnected.
+//! * `held_offer`: an offer gets no response between two pings of its agent: 15 to 30 s by default.
+//! * `invalid_offer`: a task is launched on an offer that is no longer valid, or on offers of
+//!   several agents or roles.
+//! * `unknown_resource`: a rejected task requests a resource that its agent does not have.
+//! * `reserved_resource`: a rejected task omits the reservation of a resource that is fully
+//!   reserved.
+//! * `unknown_capability`: a capability in `FrameworkInfo` has no known type.
+//! * `gpu_agents`: a framework without `GPU_RESOURCES` subscribes, and every agent has GPUs.
+//! * `no_failover_timeout`: tasks are killed because a framework without `failover_timeout`
+//!   disconnected.
+//! * `unknown_name`: a JSON call has a key or enum value that is not in the schema; the closest
+//!   valid name is shown.
 
 mod allowance;
 

@@ -4,6 +4,20 @@
 //! They cannot be made to connect to it, so as a server it gets a client in this process.
 //! [`diagnosis`] finds the remedy for a failure, [`executors`] has an agent's further peers, and
 //! [`rollback`] the settings that Apache Mesos refuses.
+//!
+//! A failed handshake is a problem. These cases are only warnings:
+//!
+//! * Both sides would fall back to plain text, and the cause is neither the security level nor a
+//!   missing reverse entry.
+//! * The daemon would refuse its own certificate for its issuer, name or purpose, but a real peer
+//!   works, or the same handshake already fails with the running daemon.
+//! * An old version is enabled, but the running daemon refuses it too.
+//! * A peer does not answer, the leader requires a password to list its agents, or an executor's
+//!   files cannot be read and it does not need them to reconnect.
+//! * An executor without our relay is older than one of its files, and the newer files work.
+//! * The agent would refuse the certificate of new executors when it connects to them, which only
+//!   v0 executors need. For v0 command executors, a weak certificate or a missing reverse entry is
+//!   a problem.
 
 mod diagnosis;
 mod executors;
