@@ -1,4 +1,7 @@
-"""A call that has arrived whole is carried out in its framework's order, also if its client closes or is replaced (docs/reference/requirements.md)."""
+"""A call that has arrived whole is carried out in its framework's order, also if its client closes or is replaced.
+
+See docs/reference/requirements.md.
+"""
 
 import concurrent.futures
 import contextlib
