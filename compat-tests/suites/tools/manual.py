@@ -170,7 +170,7 @@ def uninstall(agent):
 def share_and_maintain(host):
     """The guides that follow the locking, with the changes that their text asks for. Both agents are in the rack r1."""
     sharing = dict(blocks("docs/guides/share.md"))
-    maintenance = dict(blocks("docs/reference/drain-rules.md"))
+    maintenance = dict(blocks("docs/guides/maintenance.md"))
 
     def states():
         return [one["state"] for one in json.loads(host.run("mesos agent list -o json"))]

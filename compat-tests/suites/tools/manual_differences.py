@@ -1,4 +1,4 @@
-"""Each difference that operators may need to act on says what it means for a switch."""
+"""The list of differences that operators may need to act on agrees with the migration's checks."""
 
 import re
 
@@ -7,55 +7,52 @@ import pytest
 from harness.cluster import REPOSITORY
 
 pytestmark = pytest.mark.ours_only("the manual is ours")
-MARK = re.compile(
-    r"\*(?:Harmless at a switch"
-    r"|Named by (?:the plan|preflight|both checks)(?:: `(?P<words>[^`]+)`)?"
-    r"|Short list: (?P<title>[^*.]+))\.\*"
-)
+FOUND = "What the checks find"
+#: The sections that say what a difference means for a switch.
+SECTIONS = [FOUND, "What no check finds", "Harmless at a switch"]
+CHECK = re.compile(r"(Plan|Preflight|Both)(: `[^`]+`(, `[^`]+`)*)?")
 
 
-def section(page, heading):
-    text = (REPOSITORY / "docs" / page).read_text()
-    return text.partition(f"# {heading}\n")[2].partition("\n## ")[0]
+def sections():
+    """The text before the first subsection has the title ""."""
+    page = (REPOSITORY / "docs/compatibility.md").read_text()
+    text = page.partition("## Before you switch")[2].partition("\n## ")[0]
+    return dict(part.split("\n", 1) for part in text.split("\n### "))
 
 
-def entries(text):
-    """The items of all lists, each on one line."""
-    return [" ".join(item.split()) for item in re.findall(r"(?m)^\* (.*(?:\n +.*)*)", text)]
+def first_cells(text):
+    """Those of all tables, without their headers."""
+    return re.findall(r"(?m)^\| (.*?) \|.*$(?!\n\|-)", text)
 
 
-def differences():
-    # The list before the first subsection explains the marks.
-    return entries(section("compatibility.md", "Before you switch").partition("\n### ")[2])
+def without_check(cells):
+    return [cell for cell in cells if not CHECK.fullmatch(cell)]
 
 
-def unmarked(items):
-    return [item for item in items if len(MARK.findall(item)) != 1]
-
-
-def marks():
-    return [mark for item in differences() for mark in MARK.finditer(item)]
-
-
-def test_an_entry_needs_exactly_one_mark():
+def test_a_row_must_start_with_its_check():
     text = (
-        "* One.\n  *Harmless at\n  a switch.*\n"
-        "* Two is harmless.\n"
-        "* Three. *Named by somebody.*\n"
-        "* Four. *Short list: Tools.* *Harmless at a switch.*\n"
+        "| Found by | Difference |\n|---|---|\n"
+        "| Both: `one`, `two words` | One |\n"
+        "| Somebody | Two |\n"
+        "| Plan | Three |\n"
+        "| Plan: unquoted | Four |\n"
     )
-    assert [item.split()[0] for item in unmarked(entries(text))] == ["Two", "Three.", "Four."]
+    assert without_check(first_cells(text)) == ["Somebody", "Plan: unquoted"]
 
 
-def test_each_difference_is_harmless_named_by_a_check_or_in_the_short_list():
-    assert len(differences()) > 20
-    assert unmarked(differences()) == []
+def test_each_difference_is_named_by_a_check_found_by_none_or_harmless():
+    with_rows = [title for title, text in sections().items() if first_cells(text)]
+    assert with_rows == SECTIONS
+    assert [title for title, text in sections().items() if "\n* " in text] == []
+
+    found = first_cells(sections()[FOUND])
+    assert len(found) > 20
+    assert without_check(found) == []
 
 
-def test_the_short_list_has_exactly_the_titles_that_the_differences_name():
-    items = entries(section("migration.md", "What no check finds"))
-    titles = {re.match(r"(.*?):", item)[1] for item in items}
-    assert titles == {mark["title"] for mark in marks() if mark["title"]}
+def test_the_migration_guide_sends_its_reader_to_what_no_check_finds():
+    guide = (REPOSITORY / "docs/migration.md").read_text()
+    assert "(compatibility.md#what-no-check-finds)" in guide.partition("\n## Masters")[0]
 
 
 def test_the_quoted_words_are_in_the_code_of_the_checks():
@@ -63,6 +60,6 @@ def test_the_quoted_words_are_in_the_code_of_the_checks():
     # The plan's cause for a guard is that guard's name.
     sources.append(REPOSITORY / "src/guards/src/switches.rs")
     code = "".join(re.sub(r"(?m)^\s*//.*", "", path.read_text()) for path in sources)
-    quoted = [mark["words"] for mark in marks() if mark["words"]]
+    quoted = re.findall(r"`(.*?)`", " ".join(first_cells(sections()[FOUND])))
     assert quoted
     assert [words for words in quoted if words not in code] == []

@@ -36,7 +36,7 @@ def wait_states(mesos, expected):
 
 def test_a_drained_agent_keeps_its_id_across_a_reboot_and_runs_tasks_again(master, agent, mesos):  # noqa: F811
     first = agent.registered_with_master()
-    (procedure,) = blocks("reference/drain-rules.md", "sh reboot")
+    (procedure,) = blocks("guides/maintenance.md", "sh reboot")
     drain, undrain = re.split("# Reboot.*", procedure)
     run(mesos, drain).check_returncode()
     agent.stop()

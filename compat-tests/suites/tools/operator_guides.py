@@ -82,10 +82,10 @@ def test_a_rack_is_drained_and_returns_with_its_ids_while_another_keeps_its_task
     rack.append(start("node2", "r1"))
     start("node3", "r2")
     before = states()
-    assert "moves" in follow("reference/drain-rules", "announce", "prepare")
+    assert "moves" in follow("guides/maintenance", "announce", "prepare")
     batch.start("stays", "sleep 600")
     with ThreadPoolExecutor() as pool:  # The framework must acknowledge the kill meanwhile.
-        drained = pool.submit(follow, "reference/drain-rules", "empty")
+        drained = pool.submit(follow, "guides/maintenance", "empty")
         assert batch.wait(["moves"])[0]["state"] == "TASK_KILLED"
         drained.result()
     for one in rack:
@@ -93,6 +93,6 @@ def test_a_rack_is_drained_and_returns_with_its_ids_while_another_keeps_its_task
         one.start(wait=False)
         eventually(lambda one=one: "Re-registered with master" in one.log(), 60, "the agent is back")
     assert sorted(states().values()) == ["active", "drained", "drained"]
-    follow("reference/drain-rules", "finish")
+    follow("guides/maintenance", "finish")
     assert (states(), batch.states("stays")[-1]) == (before, "TASK_RUNNING")
     assert http.get_json(master.address, "/maintenance/schedule") == {}

@@ -35,10 +35,10 @@ def follow(site, label, page=GUIDE):
 def test_three_machines_are_patched(site):
     start_machines(site, reserved="")
     follow(site, "db-volumes")
-    site.run("", *shlex.split(step(GUIDE, "db").script.replace("\\\n", ""))[2:])
-    site.settle("db", 3)
-    site.serve("web", 3)
-    site.settle("web", 3)
+    for name in ("db", "web"):
+        # Without `mesos run` and the final `&`.
+        site.run("", *shlex.split(step(GUIDE, name).script.replace("\\\n", ""))[2:-1])
+        site.settle(name, 3)
 
     since = time.time()
     for label in ("services", "plan", "drain"):
@@ -98,7 +98,7 @@ def test_a_replica_is_moved_by_hand_and_its_new_rack_is_drained(site):
     assert sorted(site.healthy("web").values()) == ["node1", "node2"]
 
     for label in ("rack", "rack-back"):
-        follow(site, label, "reference/drain-rules.md")
+        follow(site, label, "guides/maintenance.md")
     assert list(site.healthy("web").values()) == ["node1"] * 2
 
 
