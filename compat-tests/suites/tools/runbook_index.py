@@ -1,4 +1,4 @@
-"""Every finding and alert has a runbook, which agrees with doctor and has tested remedies."""
+"""Every finding and alert has a runbook, which doctor names and which has tested remedies."""
 
 import ast
 import re
@@ -10,10 +10,8 @@ from harness.shown_output import steps
 from suites.tools.support.runbook_text import (
     RUNBOOKS,
     UNTESTED,
-    clauses,
     code_spans,
-    commands_remedies,
-    doctors_remedies,
+    commands_findings,
     pages,
     remedies,
     what_to_do,
@@ -37,7 +35,7 @@ def runbook_of(name):
 def test_every_finding_has_a_runbook_that_mentions_it():
     sources = "".join(file.read_text() for file in REPOSITORY.glob("src/master/src/doctor/**/*.rs"))
     findings = set(re.findall(r'report\.add\(\s*"(\w+)"', sources))
-    findings |= {finding for finding, _ in commands_remedies()}
+    findings |= commands_findings()
     assert findings == {name for names in index().values() for name in names if name.islower()}
 
     for finding in findings:
@@ -83,26 +81,6 @@ def test_every_remedy_has_a_heading_and_fits_a_narrow_screen():
         introduction = what_to_do(page).partition("\n### ")[0]
         assert not re.search(r"^(```|\* |\d\. )", introduction, re.M), page
         assert not re.search(r"^\|", page.read_text(), re.M), f"{page} has a table"
-
-
-def test_clauses_are_compared_whole_and_without_markup():
-    page = "### Stop\n\n**Do not run `mesos\nagent gone`.** Read [the log](a.md#b): it helps."
-    assert clauses(page) == ["do not run mesos agent gone", "read the log", "it helps"]
-    assert clauses("Run 'mesos agent gone'.") == ["run mesos agent gone"]
-
-
-def test_every_sentence_of_doctors_remedies_stands_in_the_runbook():
-    printed = doctors_remedies()
-    findings = {name for names in index().values() for name in names if name.islower()}
-    assert {finding for finding, _ in printed} == findings
-
-    missing = [
-        f"{runbook_of(finding)} lacks '{clause}' of {finding}"
-        for finding, remedy in printed
-        for clause in clauses(remedy)
-        if clause not in clauses((RUNBOOKS / runbook_of(finding)).read_text())
-    ]
-    assert missing == []
 
 
 def refusals():
