@@ -1,4 +1,4 @@
-"""What one flag of an agent implies for, or requires of, another: the list in docs/reference/isolators.md.
+"""What one flag of an agent implies for, or requires of, another: docs/reference/isolators.md and flags.md.
 
 Apache Mesos takes seconds to start, so it runs most cases only with COMPAT_LONG=1. It misspells --nvidia_gpu_devices in one message.
 """

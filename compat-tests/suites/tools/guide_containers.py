@@ -1,4 +1,4 @@
-"""The guide to Docker, CNI and GPUs, followed as written on an agent of the install guide."""
+"""The guides to Docker, CNI and GPUs, followed as written on an agent of the install guide."""
 
 # ruff: noqa: F811
 
@@ -15,8 +15,7 @@ from suites.tools.support.machines import MARKS, machines  # noqa: F401
 from suites.tools.support.terminal import terminal
 
 pytestmark = [*MARKS, pytest.mark.needs("mesos-execute", "mesos-preflight")]
-GUIDE = "guides/containers.md"
-#: The blocks of each part. Every part ends with `undo`.
+#: The blocks of each guide, by its name. Every guide ends with `undo`.
 PARTS = {
     "docker": {"docker", "docker-task", "docker-check", "docker-kill", "docker-undo"},
     "cni": {"cni", "cni-task", "cni-check", "cni-kill", "cni-undo"},
@@ -44,7 +43,7 @@ def following(machines, part):
     machines.wait_registered()
     (before,) = machines.listed("agent")
 
-    with terminal(GUIDE, machines.host("agent1")) as reader:
+    with terminal(f"guides/{part}.md", machines.host("agent1")) as reader:
         restart_with(machines, reader, part)
         yield reader
         reader.do(f"{part}-undo")
@@ -75,14 +74,15 @@ def serve_and_kill(machines, reader, part, port):
 
 
 def test_each_block_belongs_to_a_part():
-    assert {block.label for block in steps(GUIDE)} == {"undo"}.union(*PARTS.values())
+    for part, labels in PARTS.items():
+        assert {block.label for block in steps(f"guides/{part}.md")} == labels | {"undo"}
 
 
 @pytest.mark.needs("mesos-docker-executor")
 @pytest.mark.skipif(bool(dockerd.why_not()), reason=str(dockerd.why_not()))
 @pytest.mark.skipif(bool(cni.why_not()), reason=str(cni.why_not()))
 def test_another_machine_reaches_a_docker_tasks_port(machines):
-    machines.write("/etc/docker/daemon.json", blocks(GUIDE, "json")[0], "agent1")
+    machines.write("/etc/docker/daemon.json", blocks("guides/docker.md", "json")[0], "agent1")
     machines.run(START_DOCKER, "agent1")
 
     with following(machines, "docker") as reader:

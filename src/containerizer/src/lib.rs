@@ -32,6 +32,27 @@
 //! | `concurrency` | Blocking calls, queues, locks, retries |
 //! | `config`, `container`, `error` | Settings; a container's ID and data; errors |
 //!
+//! # Mechanisms behind the manual's rules
+//!
+//! * To see what an image's `VOLUME` covers, the agent reads the image's symbolic links through
+//!   `--docker_socket`, once for each image and path until its next restart. That time does not
+//!   count toward `--executor_registration_timeout`.
+//! * To notice that an ended task's container runs again, the agent polls `docker ps` for
+//!   `--docker_remove_delay`. It then stops the container, and logs a warning.
+//! * For Docker, the agent links the GPUs in `/dev/char`, because `systemctl daemon-reload` could
+//!   otherwise revoke them.
+//! * If a CNI plugin outlives a killed agent, the next agent calls DEL after the plugin has exited,
+//!   unless Apache Mesos started it. A failed set-up holds no port if it failed before the mapping
+//!   plugin, or if that plugin returned an error.
+//! * If a kill stops a download for the fetcher cache, each task that waited for it downloads the
+//!   file itself.
+//! * A launch keeps the answer to its user lookup. The executor of a command task with an image
+//!   looks the user up once more. Checks reuse the user ID and the groups of their running task.
+//! * On cgroups v2, a container's processes move to `leaf` when it gets a nested container, because
+//!   v2 allows no processes in a cgroup whose children have limits. The cgroups of tasks that share
+//!   the pod's limits show a copy of them, because Java and Go read only their own cgroup. A
+//!   command check gets that copy only if its parent already has a `leaf`.
+//!
 //! Upstream: `src/slave/containerizer/{composing,docker,fetcher}.cpp`,
 //! `src/slave/containerizer/mesos/{containerizer,launcher}.cpp`.
 

@@ -14,6 +14,10 @@
 //! ([`net::wait`]), no more memory than the protocol needs. In the three programs, log lines and
 //! other writes to the sandbox go through [`guards::sandbox_writer`], because a sandbox can hang.
 //!
+//! The executor copies the output of a command check to `stderr`, so a check can print whatever the
+//! state of the disk. While a command check runs in Docker, the executor polls Docker's `/version`,
+//! so that the check's failure does not count if Docker or containerd has stopped responding.
+//!
 //! Upstream: `src/exec/exec.cpp`, `src/executor/{executor,v0_v1executor}.cpp`,
 //! `src/launcher/{executor,default_executor,docker_executor}.cpp`, `src/checks`.
 

@@ -26,6 +26,52 @@
 //! `policy` decides on retries, slots and expiry, `owner` on sharing, and `limits` on what a registry may send.
 //! The modules are in four folders: `remote` (the client of registries), `pull`, `unpack` and `store`.
 //!
+//! # Pulls
+//!
+//! A pull replaces older versions of the same name, whichever secrets they were pulled with. With
+//! `cached: false`, the agent sends HEAD for a manifest that it has fetched since its start, and
+//! GET only if the digest has changed, because Docker Hub does not count HEAD against its rate
+//! limit. The agent sends credentials after the registry has refused a request, and renews a token
+//! after a 401 or 403.
+//!
+//! If a launch is killed or times out, its pull continues, so that a relaunch can take it over.
+//! Such a pull stops early if another needs its slot of `--max_concurrent_pulls`. A pull needs no
+//! slot while it just unpacks, or while it waits for a retry or for another pull.
+//!
+//! * If the tag has moved in the registry, the relaunch pulls the new version instead. The agent
+//!   does not make that check for an archive, even with `cached: false`.
+//! * The relaunch opens new connections if no download has begun, or if the download has stalled.
+//! * The launch of a custom executor or of an image volume can outlast its killed tasks, up to
+//!   `--executor_registration_timeout`.
+//!
+//! Pulls of the same layer share one download, unless that download is slow. An interrupted
+//! download resumes with a range request. If the registry refuses the range, the agent tries once
+//! from the first byte. After a restart, resuming needs a new launch, because the agent stores no
+//! credentials.
+//!
+//! Partial downloads and the layers of unfinished pulls are removed when they expire, at a pruning,
+//! or when a pull needs the space. Those that an earlier release left, and all layers of a store
+//! that another agent may have used, stay until a pruning.
+//!
+//! # Flushing
+//!
+//! Tasks start while their new layers are still in `unflushed`. After a reboot, such layers are
+//! pulled again. After a rollback to Apache Mesos, running tasks keep them, and new tasks pull them
+//! again. A launch waits for the disk, and so for other tasks' writes, only if it repairs a stored
+//! layer or converts one for another backend.
+//!
+//! # Checks and repair
+//!
+//! Extended attributes record each layer's file count and size. If files are missing, the image is
+//! pulled again. A layer is checked at these times, whose figures are in docs/reference/limits.md:
+//!
+//! * At its first use after a restart, and then periodically.
+//! * When a task fails or becomes unhealthy soon after its start.
+//! * At a launch, if the backend is `copy` or the store is in a temporary directory.
+//!
+//! If a layer fails its check at every flush, each pull leaves a copy of it, which stays as long as
+//! a task uses it.
+//!
 //! # Invariants
 //!
 //! * An archive is unpacked only after its whole digest is verified.
