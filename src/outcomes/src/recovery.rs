@@ -3,6 +3,13 @@
 //!
 //! The rule looks for a quiet period after the last failure, not at the present. Only a new failure
 //! can therefore bring a finding back, and a later drain or update cannot.
+//!
+//! The rule clears `crash_loop` and `work_stalled`, and stops `services_unhealthy` from counting
+//! failed attempts as missing replicas. The quiet period is the longest of 30 s, twice the lifetime
+//! of the task that failed last, and three times the longest pause between the failures since the
+//! working replica started. That replica must have started after the first failure, or at least
+//! 30 s before the first failed task. Without a declared count, a scheduler that gives up on a
+//! scale-up looks like one that has rolled back, so that finding clears too.
 
 use crate::{Condition, Task, WINDOW_SECONDS};
 
