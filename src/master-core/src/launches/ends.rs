@@ -159,6 +159,17 @@ impl Launches {
         self.unlisted_ends.push_back(end);
     }
 
+    /// An agent reports a completed task in place of the listed launch, and will replay its updates.
+    pub(super) fn note_predecessor(&mut self, reported: &Task, successor: &Task) {
+        if !is_terminal(reported.state) {
+            if successor.origin == Origin::Launched {
+                self.shadowed.insert(successor.generation);
+            }
+        } else if let Some(end) = End::of_task(reported) {
+            self.remember_end(end);
+        }
+    }
+
     /// Whether an agent that is being readmitted brings a task back whose ID is finished there.
     ///
     /// A reboot can lose every status that the master knows. But this leader has seen all launches
@@ -169,9 +180,11 @@ impl Launches {
         };
 
         // The completed tasks are not searched for the live tasks that are expected, because many
-        // agents return with those after a failover or a partition.
-        let is_expected =
-            task.origin == Origin::Recovered || framework.unreachable_tasks.contains(&task.id);
+        // agents return with those after a failover or a partition. The ID alone does not show that
+        // this is the unreachable task, which may be a later launch.
+        let unreachable = framework.unreachable_tasks.get(&task.id);
+        let is_expected = task.origin == Origin::Recovered
+            || unreachable.is_some_and(|given_up| share_status(given_up, task));
         if is_expected && !is_terminal(task.state) {
             return false;
         }
@@ -183,7 +196,8 @@ impl Launches {
                 && last_acknowledged(framework, agent, task.id.as_str()).is_some())
     }
 
-    /// Whether an update from the task's agent would end it, although it belongs to an earlier task.
+    /// Whether an update from the task's agent belongs to an earlier task. Every launch has a live
+    /// update, so the ends are searched for those only after a report has shown an earlier task.
     pub(super) fn is_of_earlier_task(
         &self,
         framework: &Framework,
@@ -191,7 +205,8 @@ impl Launches {
         update: &StatusUpdate,
     ) -> bool {
         let ends_task = is_terminal(update.status.state()) || is_terminal(update.latest_state());
-        if !ends_task || !is_launching(task) {
+        let is_suspect = ends_task || self.shadowed.contains(&task.generation);
+        if !is_suspect || !is_launching(task) {
             return false;
         }
         let key = key_of(task);

@@ -157,6 +157,8 @@ pub(crate) struct Launches {
     recovering: BTreeSet<AgentId>,
     /// The listed launches of this leader that it has asked their agents about.
     asked: BTreeSet<Generation>,
+    /// Those whose agents have reported a completed task with their ID as live.
+    shadowed: BTreeSet<Generation>,
     /// The latest ends of tasks that were not listed. The others are in their framework's completed tasks.
     unlisted_ends: VecDeque<ends::End>,
     removed_frameworks: BoundedMap<FrameworkId, ()>,
@@ -170,6 +172,7 @@ impl Default for Launches {
             absent: AgentIndex::default(),
             recovering: BTreeSet::new(),
             asked: BTreeSet::new(),
+            shadowed: BTreeSet::new(),
             unlisted_ends: VecDeque::new(),
             removed_frameworks: BoundedMap::new(MAX_REMOVED_FRAMEWORKS),
         }
@@ -333,17 +336,18 @@ impl Launches {
                 }
             }
         }
-        self.check_asked(state)?;
+        self.check_marked(state)?;
         self.check_absent(state)
     }
 
-    fn check_asked(&self, state: &State) -> Result<(), String> {
+    fn check_marked(&self, state: &State) -> Result<(), String> {
         let is_listed = |generation: &Generation| {
             let mut tasks = state.frameworks.values().flat_map(|one| one.tasks.values());
             tasks.any(|task| task.generation == *generation)
         };
-        match self.asked.iter().find(|generation| !is_listed(generation)) {
-            Some(generation) => Err(format!("{generation:?} was asked about, but is not listed")),
+        let mut marked = self.asked.union(&self.shadowed);
+        match marked.find(|generation| !is_listed(generation)) {
+            Some(generation) => Err(format!("{generation:?} is marked, but is not listed")),
             None => Ok(()),
         }
     }

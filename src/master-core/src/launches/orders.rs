@@ -149,6 +149,7 @@ impl Launches {
 
     pub(crate) fn task_unlisted(&mut self, task: &Task) {
         self.asked.remove(&task.generation);
+        self.shadowed.remove(&task.generation);
         let launch = LaunchId::of(task);
         if let Some(LaunchState::Ordered(_)) = self.state_of(&task.agent_id, &launch) {
             self.forget(&task.agent_id, &launch);

@@ -53,12 +53,11 @@ fn start_time(task: &Task) -> f64 {
         .unwrap_or(f64::INFINITY)
 }
 
-/// Whether a reported task has ended, and the listed task with its ID is a later launch.
-fn precedes_listed_launch(state: &State, task: &Task) -> bool {
-    let framework = state.frameworks.get(&task.framework_id);
-    is_terminal(task.state)
-        && listed(state, &task.agent_id, &key_of(task)).is_some_and(super::is_launching)
-        && framework.is_some_and(|framework| is_completed(framework, task))
+/// The listed task with a reported task's ID, if it is a later launch and the reported one is completed.
+fn listed_successor<'a>(state: &'a State, task: &Task) -> Option<&'a Task> {
+    let framework = state.frameworks.get(&task.framework_id)?;
+    listed(state, &task.agent_id, &key_of(task))
+        .filter(|listed| super::is_launching(listed) && is_completed(framework, task))
 }
 
 impl Launches {
@@ -120,10 +119,8 @@ impl Launches {
             unreported.remove(&LaunchId::of(task));
             if !agent.has_task(&task.framework_id, &task.id) {
                 self.take_unlisted_task(state, report, task, &mut decisions);
-            } else if precedes_listed_launch(state, task)
-                && let Some(end) = End::of_task(task)
-            {
-                self.remember_end(end);
+            } else if let Some(successor) = listed_successor(state, task) {
+                self.note_predecessor(task, successor);
             }
         }
         decisions.extend(
