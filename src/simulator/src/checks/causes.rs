@@ -46,6 +46,8 @@ pub enum Subject {
     Kill(String, String),
     /// TEARDOWN, with the framework's ID.
     Teardown(String),
+    /// A master has removed the framework with this ID, because a fault outlasted its failover timeout.
+    Removed(String),
     /// An executor crashed, or its framework shut it down.
     ExecutorEnded(ExecutorKey),
     /// A default executor exited after its last task, or the agent ends an executor that got none.
@@ -128,6 +130,7 @@ impl World {
                 // These apply to the same launches, however late the master is.
                 Subject::Kill(..)
                 | Subject::Teardown(_)
+                | Subject::Removed(_)
                 | Subject::LateReader(_)
                 | Subject::LaunchFailed(_)
                 | Subject::Outage(_)

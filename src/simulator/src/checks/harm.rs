@@ -3,6 +3,7 @@
 
 mod answers;
 mod idle_executors;
+mod removals;
 mod reused_ids;
 mod statuses;
 
@@ -14,6 +15,7 @@ use proto::mesos::internal::{RunTaskGroupMessage, RunTaskMessage};
 use proto::mesos::task_status::{Reason, Source};
 use proto::mesos::{Offer, SlaveId, TaskInfo, TaskState, TaskStatus};
 
+pub use self::removals::timed_out_frameworks;
 pub use self::reused_ids::note_listed_ids;
 use crate::checks::causes::{Cause, ExecutorKey, NEWS, Subject};
 use crate::test_worlds::Words;
@@ -313,7 +315,9 @@ impl World {
                 *framework == executor.framework
                     && self.namesakes(launch).any(|other| other.task == *task)
             }
-            Subject::Teardown(framework) => *framework == executor.framework,
+            Subject::Teardown(framework) | Subject::Removed(framework) => {
+                *framework == executor.framework
+            }
             Subject::ExecutorEnded(key) => key == executor,
             Subject::LaunchFailed(index) => self.launches[*index].is_with(launch),
             Subject::Evacuation(agent) | Subject::Outage(agent) => *agent == executor.agent,
@@ -325,14 +329,9 @@ impl World {
             || self.joined_ending_run(launch)
             || self.loses_to_second_copy(launch, at)
             || self.group_is_incomplete(launch, at)
-            || self.has_cause(at, at, |cause| match cause.subject {
-                Subject::Agent(agent) => {
-                    agent == executor.agent && self.was_disconnected(launch, at)
-                }
-                Subject::Scheduler(node) => {
-                    node == launch.scheduler && self.failover_expired(node, cause, at)
-                }
-                _ => false,
+            || self.may_time_out(launch.scheduler, at)
+            || self.has_cause(at, at, |cause| {
+                cause.subject == Subject::Agent(executor.agent) && self.was_disconnected(launch, at)
             })
     }
 
@@ -421,17 +420,6 @@ impl World {
                 && other.task != launch.task
                 && !other.started()
                 && self.may_be_dropped(other, at)
-        })
-    }
-
-    /// The failover timeout has passed since a fault began, and the scheduler did not subscribe again in time.
-    fn failover_expired(&self, node: Node, fault: &Cause, at: u64) -> bool {
-        let framework = self.frameworks.iter().find(|known| known.node == node);
-        framework.is_some_and(|known| {
-            let deadline = fault.from + known.info.failover_timeout() as u64 * SECOND;
-            // An earlier response may have been on its way when the fault ended.
-            let in_time = fault.end + self.latency..deadline;
-            at >= deadline && !known.subscribed_at.iter().any(|at| in_time.contains(at))
         })
     }
 

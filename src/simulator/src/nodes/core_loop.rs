@@ -10,7 +10,7 @@ use master_core::state::Leadership;
 use master_core::{Config, Effect, Event, IncomingMessage, Instant, Now, WallTime};
 
 use crate::checks::causes::Subject;
-use crate::checks::harm::note_listed_ids;
+use crate::checks::harm::{note_listed_ids, timed_out_frameworks};
 use crate::checks::orders::{Order, refused_teardown};
 use crate::checks::sharing;
 use crate::network::{address, node_of};
@@ -216,6 +216,7 @@ impl World {
         let (mut routine, mut successor, mut checked) = (true, None, Ok(()));
         let mut orders = Vec::new();
         let mut disconnected = Vec::new();
+        let removed_before = timed_out_frameworks(core.state());
         let limited = sharing::state_with_limits(core.state());
         note_listed_ids(&mut self.launches, core.state());
         let batch = core.run_batch(
@@ -255,6 +256,8 @@ impl World {
         );
         core_loop.slow_after = clock.slow_after.get();
         note_listed_ids(&mut self.launches, core.state());
+        let mut removed = timed_out_frameworks(core.state());
+        removed.retain(|framework| !removed_before.contains(framework));
         let mut effects = batch.effects;
         let idle = routine
             && effects
@@ -271,6 +274,9 @@ impl World {
         }
         for order in orders {
             self.record_order(order);
+        }
+        for framework in removed {
+            self.record_removal(framework, clock.at.get());
         }
         self.watch_forgotten_executors();
         for agent in disconnected {
