@@ -45,7 +45,7 @@ The Values column shows what the object's `values` can contain:
 `teardown_frameworks` also covers [killing single tasks](../guides/tasks.md#kill-a-task), with or without `--force`.
 For a session in a Docker container,
 `launch_nested_container_sessions_as_user` is checked for
-[the user that the command really runs as](../reference/task-rules.md#commands-in-docker-tasks).
+[the user that the command really runs as](../guides/tasks.md#commands-in-docker-tasks).
 
 `scripts/lint --fix` generates this page.
 

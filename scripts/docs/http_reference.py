@@ -32,7 +32,7 @@ WORDS = {
         "DIRECTORY": "/master/log",
         "FILE": "/master/log",
         "BROWSE": " A master serves only its log file, so the list is empty.",
-        "HEALTH": " A master returns 503 if it is [stalled](load.md#while-the-core-is-busy).",
+        "HEALTH": " A master returns 503 if it is [stalled](requirements.md#the-master-under-load).",
     },
     "agent": {"URL": "$AGENT", "DIRECTORY": SANDBOX, "FILE": f"{SANDBOX}/stdout", "BROWSE": "", "HEALTH": ""},
 }

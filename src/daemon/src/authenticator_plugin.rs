@@ -1,4 +1,4 @@
-//! An HTTP authenticator that asks a plug-in. See docs/plugins/authentication.md.
+//! An HTTP authenticator that asks a plug-in. See docs/plugins/kinds.md#http-authenticators.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Fetches and caches the permissions that an authorizer plug-in grants. See docs/plugins/authorization.md.
+//! Fetches and caches the permissions that an authorizer plug-in grants. See docs/plugins/kinds.md#authorizers.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};

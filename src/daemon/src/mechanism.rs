@@ -10,6 +10,6 @@ pub fn cram_md5_only(flag: &str, value: &str) -> Result<(), FlagsError> {
     Err(FlagsError::Invalid(format!(
         "Flag '{flag}' does not support '{value}': such a module defines its own message exchange, and its client half would \
          have to run inside every scheduler driver. Use 'crammd5' for agents and drivers. HTTP clients can use an HTTP \
-         authenticator plug-in (docs/plugins/authentication.md)"
+         authenticator plug-in (docs/plugins/kinds.md#http-authenticators)"
     )))
 }

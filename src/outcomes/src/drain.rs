@@ -23,7 +23,7 @@
 //! | `returns` | After an undrain, are the replicas back that only these agents can hold? |
 //!
 //! Each module lists its inferences. One that can cost more than time also needs a precaution under
-//! "Wrong guesses" in docs/reference/drain-rules.md.
+//! "Wrong guesses" in docs/guides/patch-machines.md#rules-of---wait-healthy.
 
 mod evictions;
 mod groups;

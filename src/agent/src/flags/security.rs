@@ -20,13 +20,13 @@ stout::flags! {
         /// Comma-separated authenticators for HTTP endpoints: `basic`, `jwt` (requires
         /// `--jwt_secret_key`), and plug-ins from `--modules`. The default is `basic`, or
         /// `basic,jwt` with `--authenticate_http_executors`. See
-        /// docs/plugins/authentication.md.
+        /// docs/plugins/kinds.md#http-authenticators.
         http_authenticators: Option<String>, Implemented;
         /// File with the principals and secrets for HTTP authentication. Example:
         ///   {"credentials": [{"principal": "ops", "secret": "..."}]}
         http_credentials: Option<FilePath>, Implemented, extension daemon::extensions::text_file;
         /// Authorizer to use: `local`, which applies `--acls`, or a plug-in from `--modules`.
-        /// See docs/plugins/authorization.md.
+        /// See docs/plugins/kinds.md#authorizers.
         authorizer: String = "local", Implemented;
         /// Access control lists, as JSON or a JSON file. See docs/operate/acls.md.
         /// Example:

@@ -1,6 +1,6 @@
 //! Compares the agent's flags with what the kernel supports, at start and in `mesos-preflight`.
 //!
-//! The cgroups isolators check their own controllers. `docs/reference/kernels.md` lists every feature and fallback.
+//! The cgroups isolators check their own controllers. `docs/reference/requirements.md#linux-kernels` lists every feature and fallback.
 //!
 //! The fallbacks for `O_TMPFILE` (3.11), cloning across PID namespaces (3.13), `close_range` (5.11)
 //! and `CONFIG_PROC_CHILDREN` change no behavior, so the manual omits them.

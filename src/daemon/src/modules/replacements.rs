@@ -32,7 +32,7 @@ const KNOWN: &[(&[&str], &str)] = &[
             "com_mesosphere_StatsEnvHook",
         ],
         "Replacement: /metrics/prometheus for the resource usage of containers, and an isolator plug-in that gives each container \
-         its StatsD address (docs/plugins/isolators.md)",
+         its StatsD address (docs/plugins/kinds.md#isolators)",
     ),
     (
         &["com_clusterhq_flocker_FlockerIsolator"],
@@ -51,7 +51,7 @@ const KNOWN: &[(&[&str], &str)] = &[
             "com_mesosphere_mesos_SerenityEstimator",
         ],
         "Replacement: org_apache_mesos_FixedResourceEstimator for a fixed amount, or a resource estimator plug-in \
-         (docs/plugins/oversubscription.md)",
+         (docs/plugins/kinds.md#oversubscription)",
     ),
     (
         &[
@@ -59,7 +59,7 @@ const KNOWN: &[(&[&str], &str)] = &[
             "com_mesosphere_mesos_SerenityController",
         ],
         "Replacement: org_apache_mesos_LoadQoSController for load thresholds, or a QoS controller plug-in \
-         (docs/plugins/oversubscription.md)",
+         (docs/plugins/kinds.md#oversubscription)",
     ),
     (
         &["org_apache_mesos_VaultSecretsResolver"],
@@ -67,7 +67,7 @@ const KNOWN: &[(&[&str], &str)] = &[
     ),
     (
         &["com_criteo_mesos_RubyHook"],
-        "Replacement: com_criteo_mesos_CommandHook, which runs scripts in any language, or a hook plug-in (docs/plugins/hooks.md)",
+        "Replacement: com_criteo_mesos_CommandHook, which runs scripts in any language, or a hook plug-in (docs/plugins/kinds.md#agent-hooks)",
     ),
     (
         &[
@@ -75,11 +75,11 @@ const KNOWN: &[(&[&str], &str)] = &[
             "TestTaskHook",
             "org_apache_mesos_TestHook",
         ],
-        "Replacement: a hook plug-in (docs/plugins/hooks.md)",
+        "Replacement: a hook plug-in (docs/plugins/kinds.md#agent-hooks)",
     ),
     (
         &["ExternalAllocatorModule", "mesos_fed_allocator_module"],
-        "Replacement: an allocation policy plug-in, which orders roles and frameworks (docs/plugins/allocation.md)",
+        "Replacement: an allocation policy plug-in, which orders roles and frameworks (docs/plugins/kinds.md#allocation-policies)",
     ),
     (
         &["mesos_fed_comm_module"],
@@ -99,7 +99,7 @@ const KNOWN: &[(&[&str], &str)] = &[
             "com_mesosphere_mesos_GSSAPIAuthenticatee",
         ],
         "Replacement: none for Kerberos, since agents and drivers authenticate only by CRAM-MD5 (--credentials, --credential). \
-         HTTP clients can use an HTTP authenticator plug-in (docs/plugins/authentication.md)",
+         HTTP clients can use an HTTP authenticator plug-in (docs/plugins/kinds.md#http-authenticators)",
     ),
 ];
 

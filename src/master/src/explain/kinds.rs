@@ -1,4 +1,4 @@
-//! The ID, summary and remedy of each group. docs/reference/explain.md lists the IDs.
+//! The ID, summary and remedy of each group. docs/reference/doctor.md#mesos-explain-offers lists the IDs.
 
 use master_core::explain::{Cause, Mismatch, Reason};
 use serde::Serialize;

@@ -36,7 +36,7 @@ stout::flags! {
         /// Authenticator for agents and v0 scheduler drivers. Only `crammd5` is supported.
         authenticators: String = "crammd5", Implemented;
         /// Comma-separated authenticators for HTTP endpoints: `basic`, and plug-ins from
-        /// `--modules`. See docs/plugins/authentication.md.
+        /// `--modules`. See docs/plugins/kinds.md#http-authenticators.
         http_authenticators: String = "basic", Implemented;
         /// Comma-separated authenticators for frameworks that use the v1 HTTP API: `basic`,
         /// and plug-ins from `--modules`.
@@ -45,7 +45,7 @@ stout::flags! {
         ///   {"credentials": [{"principal": "ops", "secret": "..."}]}
         credentials: Option<FilePath>, Implemented, extension daemon::extensions::text_file;
         /// Authorizer to use: `local`, which applies `--acls`, or a plug-in from `--modules`.
-        /// See docs/plugins/authorization.md.
+        /// See docs/plugins/kinds.md#authorizers.
         authorizers: String = "local", Implemented;
         /// Access control lists, as JSON or a JSON file. See docs/operate/acls.md.
         /// Example:

@@ -1,4 +1,4 @@
-//! `mesos-strict-priority`: an allocation policy that serves higher priorities first. See docs/plugins/allocation.md.
+//! `mesos-strict-priority`: an allocation policy that serves higher priorities first. See docs/plugins/kinds.md#allocation-policies.
 //!
 //! The module parameter `role:NAME` sets the priority of a role and of the roles nested in it. `principal:NAME` sets the priority
 //! of that principal's frameworks within each role. Priorities are integers, and the default is 0.

@@ -17,7 +17,7 @@ const RESUMPTION: &str = "no reset breaks a link between processes that can conn
 const PATIENCE: &str = "a link outlasts a short refusal, and a master's silence";
 const RECOVERY: &str = "a link works within 5 seconds of a repair";
 
-/// What docs/internals/links.md allows to arrive twice at a peer without a session.
+/// What docs/reference/connections.md allows to arrive twice at a peer without a session.
 const REPEATABLE: [&str; 10] = [
     "PingSlaveMessage",
     "PongSlaveMessage",

@@ -1,4 +1,4 @@
-//! What a reused task ID justifies, by the rules of docs/frameworks/lost-tasks.md.
+//! What a reused task ID justifies, by the rules of docs/frameworks/statuses.md#reusing-task-ids.
 
 use master_core::State;
 use master_core::state::Origin;
