@@ -76,8 +76,8 @@ def test_a_drained_agent_shrinks_and_keeps_its_id(master, agent, mesos):  # noqa
 def test_the_task_file_runs_a_healthy_web_server_until_ctrl_c(master, daemons, mesos, tmp_path):  # noqa: F811
     port = free_port()
     host = daemons(OurAgent(master.address, {"resources": f"cpus:1;mem:256;ports:[{port}-{port}]"})).start()
-    (task,) = blocks("reference/run.md", "json")
-    (command,) = blocks("reference/run.md", "sh task")
+    (task,) = blocks("guides/jobs.md", "json")
+    (command,) = blocks("guides/jobs.md", "sh task")
     (tmp_path / "task.json").write_text(task.replace("31000", str(port)))
 
     def is_healthy():

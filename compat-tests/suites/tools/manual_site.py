@@ -29,9 +29,9 @@ OTHER_WORDS = {
     "exit code 137": "guides/tasks.md",
     "cordon": "guides/patch-machines.md",
     "drain node": "guides/patch-machines.md",
-    "cron": "guides/services.md",
-    "service discovery": "guides/services.md",
-    "load balancer": "guides/services.md",
+    "cron": "guides/jobs.md",
+    "service discovery": "guides/proxy.md",
+    "load balancer": "guides/proxy.md",
     "kubectl": "concepts.md",
 }
 #: The runbooks, a page with tables of remedies, and one with long warnings.

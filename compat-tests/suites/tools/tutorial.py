@@ -132,7 +132,7 @@ def test_the_tutorial_leads_to_three_replicas_and_a_drain_without_an_outage(read
         follow(reader)
 
     start_cluster(reader)
-    (start,) = (step for step in steps("guides/services.md") if step.label == "start")
+    (start,) = (step for step in steps("guides/service-commands.md") if step.label == "start")
     script = start.script.replace("busybox:1.36", "busybox").rstrip()
     reader.steps = [Step(start.page, start.label, f"{script} &\n")]
     reader.enter("start", until="2/2 healthy")
