@@ -89,12 +89,13 @@ if [ -d %{kept}.settings/etc ]; then
 fi
 rm -rf %{kept}.settings
 mkdir -p -m 755 /var/lib/mesos /var/log/mesos
-# For mesos-services.service. The daemons do not need it, so a failure must not stop the installation.
-if ! grep -q '^mesos-services:' /etc/passwd; then
+# For the units of these names. The daemons do not need them, so a failure must not stop the installation.
+for account in mesos-services mesos-proxy; do
+  if grep -q "^$account:" /etc/passwd; then continue; fi
   group=--user-group
-  if getent group mesos-services >/dev/null; then group=--gid=mesos-services; fi
-  useradd --system $group --home-dir /nonexistent --shell /sbin/nologin mesos-services || true
-fi
+  if getent group $account >/dev/null; then group=--gid=$account; fi
+  useradd --system $group --home-dir /nonexistent --shell /sbin/nologin $account || true
+done
 
 %posttrans
 %{restore_settings}

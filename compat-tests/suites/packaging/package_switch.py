@@ -182,12 +182,13 @@ grep -zx 'variable MESOS_AGENT_PROXY=false' printed
 
 
 @both_formats
-@pytest.mark.parametrize("before", [":", "groupadd mesos-services"])
+@pytest.mark.parametrize("before", [":", "groupadd mesos-services; groupadd mesos-proxy"])
 def test_the_account_of_the_services_is_created_with_or_without_its_group(on_machine, kind, before):
     script = f"""
-sed -i /^mesos-services:/d /etc/passwd /etc/shadow /etc/group /etc/gshadow
+sed -i -e /^mesos-services:/d -e /^mesos-proxy:/d /etc/passwd /etc/shadow /etc/group /etc/gshadow
 {before}
 add ours
 test "$(id -gn mesos-services)" = mesos-services
+test "$(id -gn mesos-proxy)" = mesos-proxy
 """
     on_machine(kind, script)

@@ -28,7 +28,7 @@ def install(machine, election):
     function = re.search(r"(?ms)^add_account.*?^}", script)[0]
     machine.run(f"""
         {function}
-        add_account
+        add_account mesos-services
         rm -f /usr/bin/mesos; install {BIN_DIR.resolve()}/mesos /usr/bin
         install -m 644 {PACKAGING.resolve()}/mesos-services.service /etc/systemd/system
         install -d -m 750 -g mesos-services /etc/mesos-services

@@ -1,105 +1,249 @@
-"""The guide's HAProxy follows a service, and keeps its servers while the master knows too little."""
+"""`mesos proxy` keeps a real HAProxy's servers equal to the healthy replicas of services."""
 # ruff: noqa: F811
 
+import json
+import os
 import signal
+import socket
+import sys
 
 import pytest
 
-from harness.cluster import Cluster
+from harness import messages, zookeeper
+from harness.batch import Batch
+from harness.cli import Mesos
+from harness.cluster import Cluster, start_master
 from harness.long import long
-from harness.own_cluster import OwnCluster
 from harness.ports import free_port
 from harness.waiting import eventually
-from suites.tools.support.load_balancer import SERVER, Client, LoadBalancer, needs_haproxy
+from suites.tools.support.load_balancer import (
+    SERVER,
+    Client,
+    LoadBalancer,
+    needs_haproxy,
+    ports,
+    route,
+)
 from suites.tools.support.run_site import site  # noqa: F401
 
-pytestmark = [
-    pytest.mark.needs("mesos", *Cluster.HELPERS),
-    pytest.mark.ours_only("the tools are ours"),
-    needs_haproxy,
-]
+pytestmark = [pytest.mark.needs("mesos", *Cluster.HELPERS), needs_haproxy]
+
+HOST = "shop.example.com"
+#: A web app as the guide asks for it, which serves for 15 s after SIGTERM.
+LINGERING = f"""exec {sys.executable} -c '
+import http.server as web, os, signal
+signal.signal(signal.SIGTERM, lambda *_: signal.alarm(15))
+signal.signal(signal.SIGALRM, lambda *_: os._exit(0))
+class Handler(web.SimpleHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+web.ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()'"""
 
 
-def resources():
-    ports = sorted(free_port(keep=True) for _ in range(6))
-    return f"cpus:2;mem:1024;ports:[{','.join(f'{port}-{port}' for port in ports)}]"
+def serve(site, options="", replicas=2, command=SERVER):
+    words = f"--name web --replicas {replicas} --update --port --health-tcp --health-interval=1s"
+    return site.run(f"{words} --health-timeout=1m --health-start-period=10m {options} --", *command)
 
 
-def serve(site, options="", name="web"):
-    words = f"--name {name} --replicas 2 --update --port --health-tcp --health-interval=1s"
-    return site.run(f"{words} {options} --", *SERVER)
+def addresses(site):
+    shown = site.mesos.json("service show web")["addresses"]
+    return {f"{one['ip']}:{one['ports'][0]}" for one in shown}
 
 
-def test_the_servers_stay_while_the_master_is_down_or_waits_for_agents(site):
-    site.start(agents=0, registry="replicated_log")
-    nodes = [OwnCluster(site.daemons, master=site.master, resources=resources()) for _ in "ab"]
-    process, sees = serve(site)
-    sees("2/2 healthy")
-    admin, sees = serve(site, name="web-admin")
-    sees("2/2 healthy")
+def answers(address, host=None):
+    client = Client(address, host)
+    client.request()
+    client.connection.close()
+    return client.lost[0] if client.lost else "status 200"
 
-    def shown():
-        return site.mesos.json("service show web")
 
-    with LoadBalancer(site.mesos, "web", follows=False) as balancer:
-        eventually(lambda: len(shown()["addresses"]) == 2)
-        assert balancer.update() == 0
-        servers = balancer.wait_for_servers(2)
+def test_a_route_leads_to_the_named_port_of_one_roles_service_in_one_framework(site, target):
+    low, high, other = sorted(free_port(keep=True) for _ in range(3))
+    site.start(target, agents=0)
+    site.add_agent(resources=f"cpus:2;mem:1024;ports:[{low}-{low},{high}-{high},{other}-{other}]")
 
-        process.kill()
-        for node in nodes:
-            node.agent.signal(signal.SIGSTOP)
-        site.master.kill()
-        assert balancer.update() == 3
+    def start(framework, numbers, **more):
+        allocation = {"allocation_info": {"role": "dev"}}
+        held = [messages.ranges("ports", (port, port), **allocation) for port in numbers]
+        resources = messages.resources(0.1, 32, role="dev") + held
+        batch = Batch(site.master.address, framework)
+        command = f"PORT={numbers[0]}; {SERVER[2]}"
+        batch.start("web", command, resources=resources, **more)
+        return batch
 
-        # The new leader knows only web-admin, whose name has the prefix web.
-        site.master.start()
-        eventually(lambda: "web-admin" in site.mesos("service list"), 120, interval=0.5)
-        assert shown()["name"] == "web-admin"
-        assert balancer.update() != 0
-        admin.kill()
+    named = [{"number": high, "name": "http"}, {"number": low, "name": "admin"}]
+    start("shop", [high, low], discovery={"visibility": "CLUSTER", "ports": {"ports": named}})
 
-        nodes[0].agent.signal(signal.SIGCONT)
-        eventually(lambda: site.tasks("web"), 120, interval=0.5)
-        assert (len(shown()["addresses"]), shown()["recovering_agents"]) == (1, 1)
-        assert balancer.update() == 0
-        assert balancer.configured() == servers
+    shared = f"127.0.0.1:{free_port(keep=True)}"
+    more = route(shared, "web", "dev", host=HOST, port="http", framework="shop")
+    more += route(shared, "web", "dev", host=f"admin.{HOST}", port=1, framework="shop")
+    more += route(shared, "web", "prod", host=f"prod.{HOST}")
+    with LoadBalancer(site.mesos, "web", more, role="dev") as balancer:
+        servers = [balancer.wait_for_servers(1, number) for number in (1, 2, 3)]
+        assert servers == [{f"127.0.0.1:{port}"} for port in (high, high, low)]
+        eventually(lambda: answers(balancer.address) == "status 200", 60)
+        eventually(lambda: answers(shared, f"{HOST.upper()}:80") == "status 200", 60)
+        assert answers(shared, f"prod.{HOST}") == "status 503"
+        assert answers(shared, f"other.{HOST}") == "status 404"
+        balancer.sees(f"HAProxy cannot connect to 127.0.0.1:{low}")
 
-        nodes[1].agent.signal(signal.SIGCONT)
-        eventually(lambda: shown()["recovering_agents"] == 0, 120, interval=0.5)
-        client = Client(balancer.address)
-        client.request()
-        assert client.answered == 1
+        namesake = start("reports\n    bind :1", [other])
+        balancer.sees("Several frameworks have this service")
+        assert (balancer.servers(1), balancer.servers(2)) == (set(), servers[1])
 
-        # A replica that has ended is removed, unless it is the last.
-        serve(site)[1]("2/2 healthy")
-        site.mesos("agent deactivate --yes", *(node.agent_id for node in nodes))
-        first, last = shown()["addresses"]
-        for replica in first, last:
-            site.mesos(f"task kill {replica['task_id']} --yes --wait")
-            assert balancer.update() == 0
-            assert balancer.configured() == {f"{last['ip']}:{last['ports'][0]}"}
-        assert shown()["addresses"] == []
+        namesake.scheduler.call("TEARDOWN")
+        assert balancer.wait_for_servers(1) == servers[0]
+
+
+def test_a_failed_reload_changes_nothing_and_a_killed_haproxy_is_replaced(site, target):
+    site.start(target, agents=0)
+    site.add_agent(resources=ports())
+    serve(site, replicas=1)
+
+    with LoadBalancer(site.mesos, "web") as balancer, socket.create_server(("127.0.0.1", 0)) as own:
+        servers = balancer.wait_for_servers(1)
+        routes, added = balancer.routes, f"127.0.0.1:{free_port(keep=True)}"
+        (balancer.directory / "extra.cfg").write_text("global\n    no-such-keyword")
+        mistakes = {
+            f"{routes}hosts = 'a'\n": "routes.toml:5: unknown key `hosts`",
+            f"include = 'extra.cfg'\n{routes}": "extra.cfg:2",
+            routes + route(f"127.0.0.1:{own.getsockname()[1]}", "web"): "Address already in use",
+        }
+        with balancer.client() as client:
+            for text, cause in mistakes.items():
+                assert cause in balancer.reload(text, status=1)
+
+            as_saved = "\ufeff" + (routes + route(added, "web")).replace("\n", "\r\n")
+            assert "Serving 2 routes" in balancer.reload(as_saved)
+            assert answers(added) == "status 200"
+        assert client.answered > 0 and client.retried == 0, client
+
+        os.kill(balancer.haproxy_pid(), signal.SIGKILL)
+        balancer.sees("HAProxy has ended")
+        assert balancer.wait_for_servers(1) == servers
+        assert "Address already in use" in site.mesos(f"proxy {balancer.file}", status=1)
+
+        balancer.process.terminate()
+        assert balancer.process.wait(60) == 0
+        assert "ConnectionRefused" in answers(balancer.address)
+
+
+@pytest.mark.open_cluster("the case has accounts of its own")
+def test_a_wrong_password_ends_the_start_and_hidden_tasks_are_explained(site, target, tmp_path):
+    accounts = [{"principal": name, "secret": "right"} for name in ("proxy", "guest")]
+    (tmp_path / "accounts").write_text(json.dumps({"credentials": accounts}))
+    hidden = [{"principals": {"values": ["guest"]}, "users": {"type": "NONE"}}]
+    flags = {
+        "http_credentials": tmp_path / "accounts",
+        "authenticate_http_readwrite": "true",
+        "acls": json.dumps({"view_tasks": hidden}),
+    }
+    site.start(target, agents=0, **flags)
+    site.add_agent(resources=ports())
+    serve(site, replicas=1)
+
+    def as_user(name, secret):
+        (tmp_path / name).mkdir()
+        mesos = Mesos(tmp_path / name, site.master.address)
+        account = f'principal = "{name}"\nsecret = "{secret}"\n'
+        mesos.settings.write_text(mesos.settings.read_text() + account)
+        return mesos
+
+    with LoadBalancer(as_user("proxy", "right"), "web") as balancer:
+        balancer.wait_for_servers(1)
+    with LoadBalancer(as_user("guest", "right"), "web") as balancer:
+        assert "view_tasks" in balancer.sees("0 servers")
+    with LoadBalancer(as_user("stranger", "wrong"), "web") as balancer:
+        assert balancer.process.wait(60) == 4
 
 
 @long
-def test_a_client_that_retries_once_loses_nothing_in_an_update_and_a_drain(site):
-    site.start(agents=0)
+def test_the_servers_stay_while_the_master_is_down_or_waits_for_agents(site, target):
+    site.start(target, agents=0, registry="replicated_log")
     for _ in range(2):
-        site.add_agent(resources=resources())
+        site.add_agent(resources=ports())
     process, _ = serve(site)
 
     with LoadBalancer(site.mesos, "web") as balancer:
-        balancer.wait_for_servers(2)
-        with balancer.client() as client:
+        servers = balancer.wait_for_servers(2)
+        process.kill()
+        for node in site.nodes.values():
+            node.agent.signal(signal.SIGSTOP)
+        site.master.kill()
+        balancer.sees("The servers stay as they are")
+        assert answers(balancer.address) == "status 200"
+
+        site.master.start()
+        eventually(lambda: balancer.sees("").count("Following the master") == 2, 120)
+        site.nodes["node1"].agent.signal(signal.SIGCONT)
+        eventually(lambda: site.tasks("web"), 120, interval=0.5)
+        (returned,) = addresses(site)
+
+        # Its end shows that the proxy has heard the new leader. The other agent is still frozen.
+        site.mesos("agent drain node1 --yes")
+        assert balancer.wait_for_servers(1) == servers - {returned}
+        assert "0 servers" not in balancer.sees("").partition("2 servers")[2]
+        assert answers(balancer.address) == "status 200"
+
+        # A new leader reports no end for the tasks of an agent that never returned to it.
+        site.mesos(f"agent gone {site.nodes['node2'].agent_id} --yes")
+        balancer.wait_for_servers(0)
+
+
+@long
+def test_the_only_replica_is_served_while_its_agent_is_down(site, target):
+    site.start(target, agents=0)
+    site.add_agent(resources=ports())
+    serve(site, replicas=1)
+
+    with LoadBalancer(site.mesos, "web") as balancer:
+        balancer.wait_for_servers(1)
+        site.nodes["node1"].stop_agent()
+        balancer.sees("on a disconnected agent")
+        assert answers(balancer.address) == "status 200"
+
+
+@long
+@pytest.mark.skipif(bool(zookeeper.missing()), reason=str(zookeeper.missing()))
+def test_the_proxy_leaves_a_frozen_leader_for_its_successor(daemons, target, tmp_path):
+    url = daemons(zookeeper.ZooKeeper().start()).url()
+    first = daemons(start_master(target, zk=url, registry="in_memory"))
+
+    with LoadBalancer(Mesos(tmp_path, url), "web") as balancer:
+        balancer.sees(f"Following the master at {first.address}")
+        second = daemons(start_master(target, zk=url, registry="in_memory"))
+        first.signal(signal.SIGSTOP)
+        log = balancer.sees(f"Following the master at {second.address}")
+        assert "The servers stay" not in log, "it has waited for a timeout"
+        first.kill()
+
+
+@long
+def test_no_request_fails_in_an_update_a_failover_and_a_drain(site, target):
+    site.start(target, agents=0, registry="replicated_log")
+    for _ in range(2):
+        site.add_agent(resources=ports())
+    options, command = "--grace-period 1m", ("sh", "-c", LINGERING)
+    process, _ = serve(site, options, command=command)
+
+    tcp = f"127.0.0.1:{free_port(keep=True)}"
+    with LoadBalancer(site.mesos, "web", route(tcp, "web"), host=HOST) as balancer:
+        old = balancer.wait_for_servers(2)
+        haproxy = balancer.haproxy_pid()
+        with balancer.client() as client, Client(tcp).running() as tcp_client:
             process.terminate()
             process.wait(60)
-            serve(site, "--env VERSION=2")
-            site.mesos("service show web --wait")
-            site.drain("node1 --wait-healthy")
+            _, sees = serve(site, f"{options} --env VERSION=2", command=command)
+            eventually(lambda: "Update complete" in sees(""), 300, interval=1)
 
-        assert client.answered > 100 and client.lost == [], client
-        addresses = site.mesos.json("service show web")["addresses"]
-        assert [one["hostname"] for one in addresses] == ["node2"] * 2
-        current = {f"{one['ip']}:{one['ports'][0]}" for one in addresses}
-        eventually(lambda: balancer.servers() == current)
+            site.master.kill()
+            site.master.start()
+            site.settle("web", 2)
+
+            site.drain("node1 --wait")
+            assert list(site.settle("web", 2).values()) == ["node2"] * 2
+
+        for one in client, tcp_client:
+            print(one)
+            assert one.answered > 100 and one.retried == 0
+        eventually(lambda: balancer.servers() == addresses(site), 60)
+        assert balancer.haproxy_pid() == haproxy and balancer.servers() != old

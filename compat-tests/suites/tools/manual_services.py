@@ -15,7 +15,6 @@ from harness.long import long
 from harness.procedures import blocks, printed
 from harness.scripted_registry import Registry, layer, programs
 from harness.shown_output import step, steps, without_run_progress
-from suites.tools.support.load_balancer import LoadBalancer, needs_haproxy
 
 pytestmark = [
     pytest.mark.needs("mesos", *Cluster.HELPERS),
@@ -60,12 +59,11 @@ def start(mesos, script):
 
 
 @long
-@needs_haproxy
 def test_each_step_prints_what_the_guide_shows(mesos, registry):
-    with contextlib.ExitStack() as service, LoadBalancer(mesos, "web") as balancer:
+    with contextlib.ExitStack() as service:
         for one in steps(GUIDE):
             script = with_local_files(one.script, registry)
-            if one.label in ("proxy-install", "deploy"):
+            if one.label in ("proxy-install", "proxy-check", "deploy"):
                 continue
 
             if "--replicas" in script:
@@ -74,9 +72,6 @@ def test_each_step_prints_what_the_guide_shows(mesos, registry):
                 one.check(lambda wait=wait: wait(""), **TOLERANCE)
                 continue
 
-            if one.label == "proxy-check":
-                balancer.wait_for_servers(2)
-                script = script.replace("localhost:8080", balancer.address)
             one.check(without_run_progress(printed(mesos, script)), **TOLERANCE)
 
 

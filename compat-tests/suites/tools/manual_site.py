@@ -30,8 +30,8 @@ OTHER_WORDS = {
     "cordon": "guides/patch-machines.md",
     "drain node": "guides/patch-machines.md",
     "cron": "guides/services.md",
-    "service discovery": "guides/services.md",
-    "load balancer": "guides/services.md",
+    "service discovery": "guides/proxy.md",
+    "load balancer": "guides/proxy.md",
     "kubectl": "concepts.md",
 }
 #: The runbooks, a page with tables of remedies, and one with long warnings.

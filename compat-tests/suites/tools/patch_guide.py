@@ -83,9 +83,8 @@ def test_the_load_balancer_disregards_a_namesake_in_another_framework(site):
     namesake = Batch(site.master.address, "reports")
     namesake.start("web", "sleep 3600")
 
-    with LoadBalancer(site.mesos, "web", follows=False) as balancer:
-        assert balancer.update() == 0
-        assert balancer.configured() == {f"{own['ip']}:{own['ports'][0]}"}
+    with LoadBalancer(site.mesos, "web") as balancer:
+        assert balancer.wait_for_servers(1) == {f"{own['ip']}:{own['ports'][0]}"}
 
 
 def test_a_replica_is_moved_by_hand_and_its_new_rack_is_drained(site):

@@ -19,6 +19,7 @@ mod manual;
 pub mod output;
 mod passwords;
 mod programs;
+mod proxy;
 mod run;
 pub mod settings;
 mod suggestions;

@@ -1,51 +1,41 @@
-"""A real HAProxy in front of a service, kept up to date by the script in the guide to services."""
+"""`mesos proxy` with a real HAProxy in front of a service, and a client of it."""
 
 import contextlib
+import copy
 import dataclasses
 import http.client
 import re
 import shutil
 import socket
-import subprocess
 import sys
 import tempfile
-import textwrap
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from harness.cli import Mesos
-from harness.cluster import REPOSITORY
 from harness.ports import free_port
-from harness.shown_output import FENCE
 from harness.waiting import eventually
 
 HAPROXY = shutil.which("haproxy") or shutil.which("haproxy", path="/usr/sbin")
-needs_haproxy = pytest.mark.skipif(
-    not HAPROXY or not shutil.which("jq"), reason="not installed: haproxy or jq"
-)
+needs_haproxy = pytest.mark.skipif(not HAPROXY, reason="not installed: haproxy")
 
 #: The command of a replica that answers `GET /`.
 SERVER = ("sh", "-c", f"exec {sys.executable} -m http.server --bind 127.0.0.1 $PORT")
 
-#: Debian's defaults, without the chroot, the user and the logs.
-BASE_CONFIGURATION = """\
-global
-    stats socket {directory}/admin.sock
-defaults
-    mode http
-    timeout connect 5000
-    timeout client 50000
-    timeout server 50000
-"""
+
+def ports(count: int = 6) -> str:
+    """The resources of an agent whose ports nothing else on this machine uses."""
+    numbers = sorted(free_port(keep=True) for _ in range(count))
+    return f"cpus:2;mem:1024;ports:[{','.join(f'{port}-{port}' for port in numbers)}]"
 
 
-def guide_block(kind: str) -> str:
-    blocks = FENCE.finditer((REPOSITORY / "docs/guides/services.md").read_text())
-    (text,) = [block["text"] for block in blocks if block["kind"] == kind]
-    return textwrap.dedent(text)
+def route(listen: str, service: str, role: str = "*", **more: Any) -> str:
+    keys = {"listen": listen, "role": role, "service": service} | more
+    return "[[route]]\n" + "".join(f"{key} = {value!r}\n" for key, value in keys.items())
 
 
 @contextlib.contextmanager
@@ -71,10 +61,15 @@ class Client:
     """Tries each request at most twice."""
 
     address: str
+    #: With a host name, it keeps its connection open between requests.
+    host: str | None = None
     answered: int = 0
     retried: int = 0
     #: The error of each request that failed twice.
     lost: list[str] = dataclasses.field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        self.connection = http.client.HTTPConnection(self.address, timeout=60)
 
     def request(self) -> None:
         error = self._attempt()
@@ -87,101 +82,82 @@ class Client:
         else:
             self.answered += 1
 
+    @contextlib.contextmanager
+    def running(self) -> Iterator["Client"]:
+        with contextlib.closing(self.connection), repeating(self.request, 0.02):
+            yield self
+
     def _attempt(self) -> str | None:
-        with contextlib.closing(http.client.HTTPConnection(self.address, timeout=60)) as connection:
-            try:
-                connection.request("GET", "/")
-                response = connection.getresponse()
-                response.read()
-            except (OSError, http.client.HTTPException) as error:
-                return repr(error)
+        try:
+            self.connection.request("GET", "/", headers={"Host": self.host or self.address})
+            response = self.connection.getresponse()
+            response.read()
+        except (OSError, http.client.HTTPException) as error:
+            self.connection.close()
+            return repr(error)
+
+        if not self.host:
+            self.connection.close()
         return None if response.status == 200 else f"status {response.status}"
 
 
 class LoadBalancer:
-    """Stands in for systemd. With `follows=False`, the test calls `update` itself."""
+    """Its first route leads from `address` to the service. `more` has further routes."""
 
-    def __init__(self, mesos: Mesos, service: str, follows: bool = True) -> None:
-        self.mesos, self.service, self.follows = mesos, service, follows
+    def __init__(self, mesos: Mesos, service: str, more: str = "", **keys: Any) -> None:
+        self.mesos, self.host = mesos, keys.get("host")
         self.address = f"127.0.0.1:{free_port(keep=True)}"
+        self.routes = route(self.address, service, **keys) + more
 
     def __enter__(self) -> "LoadBalancer":
         with contextlib.ExitStack() as stack:
             # The path of a test's directory can be too long for a socket.
             self.directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-            self._start_haproxy(stack)
-            self._install_script()
+            self.file = self.directory / "routes.toml"
+            self.file.write_text(self.routes)
 
-            if self.follows:
-                (pause,) = re.findall(r"while sleep (\d+);", guide_block("ini proxy"))
-                stack.enter_context(repeating(self.update, int(pause)))
+            words = f"proxy {self.file} --control {self.directory}/control"
+            mesos = copy.copy(self.mesos)
+            mesos.environment = mesos.environment | {"TMPDIR": str(self.directory)}
+            self.process, self.sees = stack.enter_context(mesos.running(words))
+            stack.callback(lambda: print(self.sees("")))
             self.stack = stack.pop_all()
         return self
 
     def __exit__(self, *_: object) -> None:
         self.stack.close()
 
-    def _start_haproxy(self, stack: contextlib.ExitStack) -> None:
-        assert HAPROXY
-        base = BASE_CONFIGURATION.format(directory=self.directory)
-        (self.directory / "haproxy.cfg").write_text(base)
-
-        process = subprocess.Popen([HAPROXY, "-W", "-q", "-f", self.directory])
-        stack.callback(process.wait)
-        stack.callback(process.terminate)
-        eventually(lambda: self._ask("show info"), what="HAProxy responds")
-
-        (self.directory / "haproxy").symlink_to(HAPROXY)
-        systemctl = self.directory / "systemctl"
-        reload = f'test "$*" = "reload haproxy" && kill -USR2 {process.pid}'
-        systemctl.write_text(f"#!/bin/sh\n{reload}\n")
-        systemctl.chmod(0o755)
-
-    def _install_script(self) -> None:
-        script = re.sub(r"\bweb\b", self.service, guide_block("bash"))
-        replacements = {
-            "/etc/haproxy": str(self.directory),
-            "--master=file:///etc/mesos/zk": "",
-            ":8080": self.address,
-        }
-        for shown, local in replacements.items():
-            assert shown in script, shown
-            script = script.replace(shown, local)
-        (self.directory / "update").write_text(script)
+    def reload(self, text: str, status: int = 0) -> str:
+        self.file.write_text(text)
+        return self.mesos(f"service reload --control {self.directory}/control", status=status)
 
     def _ask(self, command: str) -> str:
-        with socket.socket(socket.AF_UNIX) as connection:
-            connection.settimeout(60)
-            connection.connect(str(self.directory / "admin.sock"))
-            connection.sendall(f"{command}\n".encode())
-            return connection.makefile().read()
+        """Empty while no HAProxy runs."""
+        paths = sorted(self.directory.glob("*/*.sock"), key=lambda path: -int(path.stem))
+        for path in paths:
+            with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as connection:
+                connection.settimeout(60)
+                connection.connect(str(path))
+                connection.sendall(f"{command}\n".encode())
+                return connection.makefile().read()
+        return ""
 
-    def update(self) -> int:
-        """Runs the script once, and returns its exit status."""
-        environment = self.mesos.environment.copy()
-        environment["PATH"] = f"{self.directory}:{environment['PATH']}"
-        command = ["bash", str(self.directory / "update")]
-        return subprocess.run(command, env=environment, stdin=subprocess.DEVNULL).returncode
+    def haproxy_pid(self) -> int:
+        (pid,) = re.findall(r"(?m)^Pid: (\d+)", self._ask("show info"))
+        return int(pid)
 
-    def configured(self) -> set[str]:
-        """The IP:PORT of each server in the file that the script writes."""
-        text = (self.directory / f"{self.service}.cfg").read_text()
-        return set(re.findall(r"server (\S+)", text))
+    def servers(self, number: int = 1) -> set[str]:
+        """The IP:PORT of each enabled server that the running HAProxy has for a route."""
+        lines = self._ask(f"show servers state route{number}").splitlines()[2:]
+        rows = [line.split() for line in lines if line]
+        return {f"{row[4]}:{row[18]}" for row in rows if not int(row[6]) & 1}
 
-    def servers(self) -> set[str]:
-        """The IP:PORT of each server in the running HAProxy. During a reload, it can fail."""
-        return set(re.findall(rf"(?m)^{self.service},([\d.]+:\d+),", self._ask("show stat")))
+    def wait_for_servers(self, count: int, number: int = 1) -> set[str]:
+        def is_complete() -> bool:
+            return len(self.servers(number)) == count
 
-    def wait_for_servers(self, count: int) -> set[str]:
-        def complete() -> set[str] | None:
-            servers = self.servers()
-            return servers if len(servers) == count else None
+        eventually(is_complete, 120, f"{count} servers in HAProxy", interval=0.2)
+        return self.servers(number)
 
-        found: set[str] = eventually(complete, 120, f"{count} servers in HAProxy", interval=0.2)
-        return found
-
-    @contextlib.contextmanager
-    def client(self) -> Iterator[Client]:
-        client = Client(self.address)
-        with repeating(client.request, 0.02):
-            yield client
+    def client(self) -> contextlib.AbstractContextManager[Client]:
+        return Client(self.address, self.host).running()

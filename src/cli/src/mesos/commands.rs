@@ -11,7 +11,7 @@ mod agent;
 mod copy;
 pub(super) mod doctor;
 mod drain;
-mod events;
+pub(super) mod events;
 pub(crate) mod explain;
 pub(super) mod framework;
 mod groups;
@@ -67,6 +67,9 @@ pub enum Command {
     /// Services: the replicas of each, and their health
     #[command(subcommand, after_help = "Example: mesos service show web")]
     Service(service::Command),
+    /// Give services a stable address on this machine, through HAProxy
+    #[command(after_help = super::proxy::EPILOGUE)]
+    Proxy(super::proxy::Arguments),
     /// Inspect, drain and remove agents; with only flags, start one
     #[command(subcommand, after_help = "Example: mesos agent drain node7 --plan")]
     Agent(agent::Command),
@@ -225,6 +228,7 @@ impl Command {
             Self::Explain(command) => command.run(options).await,
             Self::Agent(command) => command.run(options).await,
             Self::Service(command) => command.run(options).await,
+            Self::Proxy(arguments) => super::proxy::run(&arguments, options).await,
             Self::Framework(command) => command.run(options).await,
             Self::Master(command) => command.run(options).await,
             Self::Role { command } => {

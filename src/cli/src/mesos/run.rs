@@ -35,6 +35,8 @@ use service_core::takeover::Permissions;
 
 pub use self::arguments::{Arguments, EPILOGUE};
 pub use self::group::control;
+pub use self::reporting::service_log::Log;
+pub use self::signals::Signals;
 use super::cluster::{Cluster, follow_leader};
 use super::output::{Format, note};
 use super::settings::Settings;

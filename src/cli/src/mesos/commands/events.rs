@@ -22,7 +22,7 @@ use crate::mesos::settings::options::Options;
 use crate::mesos::{Failure, Kind};
 
 /// Three of the master's heartbeats.
-const LONGEST_SILENCE: Duration = Duration::from_secs(45);
+pub const LONGEST_SILENCE: Duration = Duration::from_secs(45);
 const DEFAULT_TAIL: usize = 50;
 
 #[derive(clap::Args)]

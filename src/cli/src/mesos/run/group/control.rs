@@ -25,7 +25,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 type Answer = Result<String, String>;
 
-pub(super) struct Reloads {
+pub struct Reloads {
     hangups: Hangups,
     listener: Option<UnixListener>,
     pending: Option<Request>,
@@ -33,7 +33,7 @@ pub(super) struct Reloads {
 
 /// A signal has no client.
 #[derive(Default)]
-pub(super) struct Request(Option<UnixStream>);
+pub struct Request(Option<UnixStream>);
 
 impl Reloads {
     pub fn listen(socket: Option<&Path>) -> Result<Self, Failure> {
@@ -137,7 +137,8 @@ async fn connect(socket: &Path) -> Result<UnixStream, Failure> {
             return Err(Kind::Denied.because(failure.to_string()));
         }
         if started.elapsed() >= PEER_TIMEOUT {
-            let failure = failure.and("Is 'mesos run --file' running with this --control?");
+            let failure =
+                failure.and("Is 'mesos run --file' or 'mesos proxy' running with this --control?");
             return Err(Kind::Unreachable.because(failure.to_string()));
         }
         sleep(RETRY_INTERVAL).await;

@@ -1,0 +1,176 @@
+//! The tasks that hold ports, as the leading master has described them.
+//!
+//! A new leader knows a task only once the task's agent has reregistered. Until then, what the
+//! earlier leader said is carried over:
+//!
+//! ```text
+//!   listed ──a snapshot lacks it, and its agent is recovering──► carried over
+//!     ▲  │                                                         │     │
+//!     │  └─ it ends, or a snapshot lacks it ─► forgotten ◄─────────┘     │
+//!     │                                   a snapshot in which its agent  │
+//!     │                                   is not recovering              │
+//!     └────────────────────── the leader lists it ───────────────────────┘
+//! ```
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::net::{IpAddr, SocketAddr};
+
+use crate::events::{self, Event};
+use crate::replica::Replica;
+
+/// An entry of the master's list of agents. The event stream does not report these states.
+pub struct Agent {
+    pub id: String,
+    /// `process@IP:PORT`. Empty while it is recovering.
+    pub pid: String,
+    pub state: AgentState,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AgentState {
+    Connected,
+    /// A new leader waits for it.
+    Recovering,
+    /// Its tasks may run, as they do while the agent restarts, but nobody would report their end.
+    Disconnected,
+    /// Its tasks are being killed. Only some frameworks' tasks show that in their state.
+    Draining,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TaskKey {
+    pub framework_id: String,
+    pub task_id: String,
+}
+
+#[derive(Default)]
+pub struct Cluster {
+    pub(crate) replicas: BTreeMap<TaskKey, Replica>,
+    pub(crate) framework_names: HashMap<String, String>,
+    pub(crate) ips: HashMap<String, IpAddr>,
+    /// The agents that were disconnected or draining in the last list.
+    pub(crate) doubtful_agents: HashSet<String>,
+    pub(crate) recovering_agents: HashSet<String>,
+    has_snapshot: bool,
+    is_snapshot_due: bool,
+}
+
+impl Cluster {
+    /// Whether a master has described the cluster yet.
+    pub fn is_known(&self) -> bool {
+        self.has_snapshot
+    }
+
+    /// Whether a task is carried over although its agent is no longer recovering.
+    ///
+    /// The task has probably ended in the failover, for which there is no event. But its event may
+    /// also be on its way, so only a new subscription can tell.
+    pub fn needs_snapshot(&self) -> bool {
+        self.is_snapshot_due
+    }
+
+    pub fn apply(&mut self, event: Event) {
+        if let Some(subscribed) = event.subscribed {
+            self.replace(&subscribed.get_state);
+        } else if let Some(added) = event.task_added {
+            self.add_task(&added.task);
+        } else if let Some(update) = event.task_updated {
+            self.update_task(&update);
+        } else if let Some(added) = event.agent_added {
+            self.set_ip(&added.agent.agent_info.id.value, &added.agent.pid);
+        } else if let Some(changed) = event.framework_added {
+            self.add_framework(&changed.framework);
+        } else if let Some(removed) = event.framework_removed {
+            let id = removed.framework_info.id.value;
+            self.replicas.retain(|key, _| key.framework_id != id);
+            self.framework_names.remove(&id);
+        }
+    }
+
+    /// The list is read beside the stream, so it can be older or newer than the last event.
+    /// Therefore it never removes a task.
+    pub fn set_agents(&mut self, agents: &[Agent]) {
+        // This uses the previous list, which has given the events of a returning agent time to
+        // arrive. Otherwise most failovers would cost the new leader a snapshot for each list.
+        self.is_snapshot_due = self.replicas.values().any(|replica| {
+            replica.is_carried_over && !self.recovering_agents.contains(&replica.agent_id)
+        });
+
+        let with_state = |states: &[AgentState]| {
+            let found = agents.iter().filter(|agent| states.contains(&agent.state));
+            found.map(|agent| agent.id.clone()).collect()
+        };
+        self.recovering_agents = with_state(&[AgentState::Recovering]);
+        self.doubtful_agents = with_state(&[AgentState::Disconnected, AgentState::Draining]);
+        for agent in agents {
+            self.set_ip(&agent.id, &agent.pid);
+        }
+    }
+
+    fn replace(&mut self, state: &events::State) {
+        let recovering = state.get_agents.recovered_agents.iter();
+        self.recovering_agents = recovering.map(|info| info.id.value.clone()).collect();
+        self.has_snapshot = true;
+        self.is_snapshot_due = false;
+
+        self.replicas.retain(|_, replica| {
+            replica.is_carried_over = true;
+            self.recovering_agents.contains(&replica.agent_id)
+        });
+        self.ips.retain(|id, _| self.recovering_agents.contains(id));
+        let carried: HashSet<_> = self.replicas.keys().map(|key| &key.framework_id).collect();
+        self.framework_names.retain(|id, _| carried.contains(id));
+
+        for agent in &state.get_agents.agents {
+            self.set_ip(&agent.agent_info.id.value, &agent.pid);
+        }
+        for framework in &state.get_frameworks.frameworks {
+            self.add_framework(framework);
+        }
+        for task in &state.get_tasks.tasks {
+            self.add_task(task);
+        }
+    }
+
+    fn set_ip(&mut self, agent_id: &str, pid: &str) {
+        let address = pid.rsplit('@').next().unwrap_or_default();
+        let ip = address.parse().map(|socket: SocketAddr| socket.ip());
+        // To HAProxy, 0.0.0.0 means the address that the client has connected to.
+        if let Some(ip) = ip.ok().filter(|ip| !ip.is_unspecified()) {
+            self.ips.insert(agent_id.to_owned(), ip);
+        }
+    }
+
+    fn add_framework(&mut self, framework: &events::Framework) {
+        let info = &framework.framework_info;
+        let (id, name) = (info.id.value.clone(), info.name.clone());
+        self.framework_names.insert(id, name);
+    }
+
+    fn add_task(&mut self, task: &events::Task) {
+        let key = TaskKey::new(&task.framework_id, &task.task_id);
+        match Replica::new(task) {
+            Some(replica) => self.replicas.insert(key, replica),
+            None => self.replicas.remove(&key),
+        };
+    }
+
+    fn update_task(&mut self, update: &events::TaskUpdated) {
+        let key = TaskKey::new(&update.framework_id, &update.status.task_id);
+        if let Some(replica) = self.replicas.get_mut(&key) {
+            replica.update(update);
+            if replica.has_ended() {
+                self.replicas.remove(&key);
+            }
+        }
+    }
+}
+
+impl TaskKey {
+    fn new(framework: &events::Id, task: &events::Id) -> Self {
+        Self {
+            framework_id: framework.value.clone(),
+            task_id: task.value.clone(),
+        }
+    }
+}

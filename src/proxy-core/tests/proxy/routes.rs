@@ -1,0 +1,81 @@
+use proxy_core::haproxy::configuration;
+use proxy_core::routes::parse;
+use proxy_core::selection::Servers;
+
+use crate::Random;
+
+const SERVICE: &str = "role = 'shop'\nservice = 'web'\n";
+
+/// Each route has these keys in the lines after its header, and then its role and service.
+fn file(routes: &[&str]) -> String {
+    let route = |keys: &&str| format!("[[route]]\n{keys}\n{SERVICE}");
+    routes.iter().map(route).collect()
+}
+
+#[test]
+fn a_mistake_is_named_with_its_line() {
+    let http = "listen = 80\nhost = 'a.example.com'";
+    let cases: [(&[&str], &str); 12] = [
+        (&[], "line 1: the file has no [[route]]"),
+        (&["listen = 80\nhosts = 'a'"], "line 3: unknown key `hosts`"),
+        (&["listen = 80\n[[routes]]"], "line 3: unknown key `routes`"),
+        (&[""], "line 1: missing key `listen`"),
+        (&["listen = 0"], "line 2: 'listen' must be"),
+        (&["listen = 65536"], "line 2: 'listen' must be"),
+        (&["listen = 80\nhost = '*.a'"], "line 3: 'host' must be"),
+        (&["listen = 80\nport = -1"], "line 3: 'port' must be"),
+        (&["listen = 80\nframework = ''"], "line 1: the route's"),
+        (&[http, "listen = 80"], "line 6: the route at line 1"),
+        (&[http, &http.replace("a.", "A.")], "line 6: the route at"),
+        (&["listen = 80", "listen = '10.0.0.1:80'"], "line 5: the"),
+    ];
+    for (routes, start) in cases {
+        let mistake = parse(&file(routes)).unwrap_err().to_string();
+        assert!(mistake.starts_with(start), "{mistake}");
+    }
+}
+
+#[test]
+fn routes_share_a_port_by_host_or_by_address() {
+    let text = file(&[
+        "listen = 80\nhost = 'a'",
+        "listen = '80'\nhost = 'b'",
+        "listen = '10.0.0.1:81'",
+        "listen = '[::1]:81'",
+    ]);
+    let text = configuration(&parse(&text).unwrap().routes, &vec![Servers::new(); 4]);
+    let binds = text.lines().filter_map(|one| one.strip_prefix("    bind "));
+    let expected = ["0.0.0.0:80", "10.0.0.1:81", "::1:81"];
+    assert_eq!(Vec::from_iter(binds), expected);
+}
+
+#[test]
+fn a_damaged_file_is_refused_or_adds_no_word_to_the_configuration() {
+    let whole = file(&["listen = 80\nhost = \"shop.example.com\"\nport = \"http\""]);
+    let words = |text: &str| {
+        let routes = parse(text).ok()?.routes;
+        let text = configuration(&routes, &[Servers::new()]);
+        assert!(!text.contains(['$', '"', '\'', '\\', '#']), "{text}");
+        Some(text.split_whitespace().count())
+    };
+    let expected = words(&whole);
+
+    let insertions = [
+        " ", "\\n", "\n", "}", "$", "\\\"", "'", "\\\\", "#", "é", "x", "1",
+    ];
+    let mut accepted = 0;
+    for seed in 0..2000 {
+        let (mut random, mut text) = (Random::new(seed), whole.clone());
+        for _ in 0..=random.below(2) {
+            let offset = text.floor_char_boundary(random.below(text.len()));
+            text.insert_str(offset, random.pick(&insertions));
+        }
+
+        // A route whose `host` has become a comment is a route for TCP.
+        if let Some(count) = words(&text).filter(|_| text.contains("\nhost")) {
+            assert_eq!(Some(count), expected, "seed {seed}: {text}");
+            accepted += 1;
+        }
+    }
+    assert!(accepted > 100);
+}
