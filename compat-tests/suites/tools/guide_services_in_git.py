@@ -1,4 +1,4 @@
-"""The guide to services in git runs as written, and prints what it shows."""
+"""The guide to services runs as written, and prints what it shows."""
 
 import contextlib
 import shlex
@@ -15,7 +15,7 @@ pytestmark = [
     pytest.mark.needs("mesos", *Cluster.HELPERS),
     pytest.mark.ours_only("the guide's commands are the same for both masters"),
 ]
-GUIDE = "guides/services-in-git.md"
+GUIDE = "guides/services.md"
 TOLERANCE = {"varying": [r"(?<= on )[\w.-]+"]}
 
 
@@ -34,3 +34,12 @@ def test_each_step_prints_what_the_guide_shows(team, monkeypatch):  # noqa: F811
                 one.check(lambda sees=sees: sees(""), **TOLERANCE)
             else:
                 one.check(printed(team.mesos, f"cd {team.directory}\n{one.script}"))
+
+
+def test_the_stack_is_a_valid_file(team):  # noqa: F811
+    team.start()
+    runner = team.runner("services", {})
+    (runner.directory / "services.toml").write_text(blocks(GUIDE, "toml stack")[0])
+    (runner.directory / "config").mkdir()
+    (runner.directory / "config/shop.ini").touch()
+    assert runner.actions() == {"cache": "start 1 replica", "shop": "start 3 replicas"}

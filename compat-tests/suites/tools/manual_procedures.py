@@ -77,7 +77,7 @@ def test_the_task_file_runs_a_healthy_web_server_until_ctrl_c(master, daemons, m
     port = free_port()
     host = daemons(OurAgent(master.address, {"resources": f"cpus:1;mem:256;ports:[{port}-{port}]"})).start()
     (task,) = blocks("guides/jobs.md", "json")
-    (command,) = blocks("guides/jobs.md", "sh task")
+    (command,) = blocks("guides/jobs.md", "sh execute")
     (tmp_path / "task.json").write_text(task.replace("31000", str(port)))
 
     def is_healthy():

@@ -1,4 +1,4 @@
-"""The guide to tasks and services runs as written, and prints what it shows."""
+"""The guides to jobs, and to services on a command line, run as written."""
 
 import contextlib
 import os
@@ -15,14 +15,14 @@ from harness.long import long
 from harness.procedures import blocks, printed
 from harness.scripted_registry import Registry, layer, programs
 from harness.shown_output import step, steps, without_run_progress
-from suites.tools.support.load_balancer import LoadBalancer, needs_haproxy
 
 pytestmark = [
     pytest.mark.needs("mesos", *Cluster.HELPERS),
     pytest.mark.ours_only("the guide shows our agents' messages"),
     pytest.mark.skipif(bool(cgroups.why_not()), reason=str(cgroups.why_not())),
 ]
-GUIDE = "guides/services.md"
+GUIDE = "guides/service-commands.md"
+JOBS = "guides/jobs.md"
 TOLERANCE = {"varying": [r"node\d", r"(?<=\[)\d+(?=])"], "optional": ["^Waiting for"]}
 
 
@@ -60,12 +60,11 @@ def start(mesos, script):
 
 
 @long
-@needs_haproxy
 def test_each_step_prints_what_the_guide_shows(mesos, registry):
-    with contextlib.ExitStack() as service, LoadBalancer(mesos, "web") as balancer:
-        for one in steps(GUIDE):
+    with contextlib.ExitStack() as service:
+        for one in steps(JOBS) + steps(GUIDE):
             script = with_local_files(one.script, registry)
-            if one.label in ("proxy-install", "deploy"):
+            if one.label in ("execute", "deploy"):
                 continue
 
             if "--replicas" in script:
@@ -74,9 +73,6 @@ def test_each_step_prints_what_the_guide_shows(mesos, registry):
                 one.check(lambda wait=wait: wait(""), **TOLERANCE)
                 continue
 
-            if one.label == "proxy-check":
-                balancer.wait_for_servers(2)
-                script = script.replace("localhost:8080", balancer.address)
             one.check(without_run_progress(printed(mesos, script)), **TOLERANCE)
 
 
@@ -97,7 +93,7 @@ def test_the_deployment_script_succeeds_only_if_its_own_process_runs(mesos, tmp_
 
 @long
 def test_the_line_for_cron_runs_the_job(mesos, registry, tmp_path):
-    (line,) = blocks(GUIDE, "crontab")
+    (line,) = blocks(JOBS, "crontab")
     command = with_local_files(line.partition(" root ")[2], registry)
     command = command.replace("/run/lock", str(tmp_path))
     command = command.replace("--master=file:///etc/mesos/zk", "")

@@ -9,10 +9,12 @@ import pytest
 
 from harness import dockerd, http, images
 from harness.cli import Mesos
-from harness.cluster import Cluster, start_master
+from harness.cluster import Cluster, OracleAgent, start_master
 from harness.docker_tasks import daemon  # noqa: F401
 from harness.long import long
 from harness.own_cluster import OwnCluster
+from harness.secret_tasks import file_resolver
+from harness.takeover import RELEASED
 from harness.waiting import eventually
 from suites.tools.support import container_site
 from suites.tools.support.container_site import needs_containers, removing_containers
@@ -60,6 +62,53 @@ def test_docker_gets_the_command_and_the_user_and_returns_the_exit_status(start)
 
     images.layer("tool:2", dockerd.IMAGE, "echo nobody:x:77:77::/:/bin/sh >/etc/passwd")
     assert mesos("run --containerizer docker --image tool:2 --user nobody -- id -u") == "77\n"
+
+
+def test_docker_keeps_the_user_of_the_image_and_gets_further_options(start):
+    mesos = start()
+    dockerd.make_image("tool:3", changes=["USER 1234"])
+    tool = "run --containerizer docker --image tool:3 --user nobody --image-user"
+    options = "--privileged --docker-option hostname=shop --docker-option init --network bridge"
+    script = "id -u; hostname; test $$ != 1 && test -e /dev/kmsg"
+    assert mesos(f"{tool} {options} -- sh -c", script) == "1234\nshop\n"
+
+
+@pytest.mark.parametrize("containerizer", CONTAINERS)
+def test_a_configuration_file_is_read_only_at_its_path(start, tmp_path, containerizer):
+    mesos = start()
+    (tmp_path / "app.ini").write_text("a = 1\n")
+    dockerd.make_image("tool:3", changes=["USER 1234"])
+    container = CONTAINERS[containerizer].replace(dockerd.IMAGE, "tool:3 --image-user")
+    run = f"run {container} --user nobody --config-file {tmp_path}/app.ini:/etc/new/app.ini"
+    script = "cat /etc/new/app.ini; if echo changed >/etc/new/app.ini; then exit 9; fi"
+    assert mesos(f"{run} -- sh -c", script) == "a = 1\n"
+
+
+@pytest.mark.ours_only("Apache Mesos has no built-in resolver for references")
+def test_a_docker_task_gets_its_secret_and_hears_of_an_unused_healthcheck(start, tmp_path):
+    (tmp_path / "password").write_text("swordfish")
+    mesos = start(**file_resolver(tmp_path))
+    run = f"run {DOCKER} --env-secret A=password --docker-option health-cmd=true --name job"
+    assert mesos(f"{run} -- sh -c", "echo $A; sleep 2") == "swordfish\n"
+    assert "HEALTHCHECK is not used" in mesos("task logs --stderr job")
+
+
+@long
+@pytest.mark.ours_only("it chooses the agents itself")
+@pytest.mark.parametrize("agent", ["apache", "released"])
+def test_an_older_agent_fails_a_task_with_the_cause(start, tmp_path, agent):
+    if agent == "released" and not RELEASED.exists():
+        pytest.skip("COMPAT_RELEASED is not set: scripts/test --release sets it")
+    mesos = start(agent_class=OracleAgent if agent == "apache" else released_agent)
+    (tmp_path / "app.ini").write_text("a = 1\n")
+    run = f"run {DOCKER} -v {tmp_path}:/out"
+
+    error = mesos(f"{run} --env-secret A=password -- touch /out/ran", status=125)
+    assert "fail --env-secret" in error or "--secret_resolver" in error
+    if agent == "released":
+        error = mesos(f"{run} --config-file {tmp_path}/app.ini:/a -- touch /out/ran", status=125)
+        assert "cannot provide --config-file" in error
+    assert not (tmp_path / "ran").exists()
 
 
 @pytest.mark.parametrize("containerizer", CONTAINERS)

@@ -3,6 +3,7 @@
 import copy
 import json
 import subprocess
+import tomllib
 
 import pytest
 
@@ -53,6 +54,7 @@ mem = 256
 containerizer = "docker"
 image = "shop:1"
 pull = true
+image-user = true
 command = ["serve", "--fast"]
 args = true
 uri = ["https://example.com/a.tgz"]
@@ -65,6 +67,7 @@ health-timeout = "20s"
 health-start-period = "300s"
 health-retries = 4294967295
 on = ["rack:r1", "rack:r2"]
+unique = ["hostname"]
 grace-period = "30s"
 
 [shop-web.env]
@@ -119,6 +122,15 @@ def in_docker(**fields):
     return {"container": {"docker": {"image": "shop:1", **fields}}}
 
 
+def with_parameter(key, value):
+    return in_docker(parameters=[{"key": key, "value": value}])
+
+
+def upgraded(instances, healthy, over):
+    strategy = {"minimumHealthCapacity": healthy, "maximumOverCapacity": over}
+    return {"instances": instances, "upgradeStrategy": strategy}
+
+
 def bridged(*mappings):
     return in_docker(network="BRIDGE", portMappings=mappings)
 
@@ -156,6 +168,21 @@ def test_settings_become_their_keys(convert):
         ({"healthChecks": [{"gracePeriodSeconds": 0}]}, 'health-start-period = "15s"'),
         (bridged({"containerPort": 80}) | {"ports": [10000]}, 'publish = ["80"]'),
         (bridged({"containerPort": 0}), "port = true"),
+        (bridged({"containerPort": 0}, {"hostPort": 81}), "extra-port = [81]"),
+        ({"ports": [0, 0], "cmd": "serve $PORT1"}, 'extra-port = ["any"]'),
+        ({"ports": [0, 0], "healthChecks": [{"portIndex": 1}]}, 'health-port = "PORT1"'),
+        ({"healthChecks": [{"protocol": "MESOS_TCP", "port": 81}]}, "health-port = 81"),
+        ({"healthChecks": [{}]}, "health-accept-redirect = true"),
+        ({"instances": 0}, "replicas = 0"),
+        ({"role": "a", "acceptedResourceRoles": ["*"]}, "unreserved = true"),
+        ({"constraints": [["rack", "UNIQUE"]]}, 'unique = ["rack"]'),
+        (upgraded(1, 0, 0), "surge = 0"),
+        (upgraded(10, 0.5, 0), "surge = 0"),
+        (upgraded(10, 1, 0.25), "surge = 3"),
+        (in_docker(image="shop"), "no-pull = true"),
+        (in_docker(privileged=True), "privileged = true"),
+        (with_parameter("shm-size", "1g"), 'docker-option = ["shm-size=1g"]'),
+        (with_parameter("env", "A=b=c"), 'A = "b=c"'),
     ]:
         result = convert(PLAIN | fields)
         assert line in keys(result) and not result["not_imported"], (fields, result)
@@ -167,9 +194,9 @@ def test_each_setting_that_is_lost_is_named(convert):
         ({"Instances": 2}, "Instances"),
         ({"disk": 100}, "disk"),
         ({"dependencies": ["/db"]}, "dependencies"),
-        ({"upgradeStrategy": {"maximumOverCapacity": 0}}, "upgradeStrategy"),
+        ({"backoffSeconds": 5}, "backoffSeconds"),
         ({"acceptedResourceRoles": ["public"]}, "acceptedResourceRoles"),
-        ({"ports": [0, 0]}, "portDefinitions"),
+        (bridged({"containerPort": 80}, {}), "container.docker.portMappings[1]"),
         ({"portDefinitions": [{"labels": {"VIP_0": "/a:1"}}]}, "portDefinitions[0].labels"),
         ({"env": {"A": {"secret": "a"}}}, "env.A"),
         ({"cmd": "serve ${HOST}"}, "$HOST"),
@@ -180,9 +207,9 @@ def test_each_setting_that_is_lost_is_named(convert):
         ({"constraints": [["a", "IS", "b"], ["a", "LIKE", "b|c"]]}, "constraints[1]"),
         ({"healthChecks": [{"protocol": "HTTPS"}]}, "healthChecks[0]"),
         ({"healthChecks": [{}, {"protocol": "TCP"}]}, "healthChecks[1]"),
-        (two_ports | {"healthChecks": [{"portIndex": 1}]}, "healthChecks[0]"),
+        (two_ports | {"healthChecks": [{"portIndex": 2}]}, "healthChecks[0]"),
         (two_ports | {"cmd": "serve $PORT0"}, "$PORT0"),
-        (in_docker(privileged=True), "container.docker.privileged"),
+        (with_parameter("memory", "1g"), "container.docker.parameters[0]"),
     ]:
         result = convert(PLAIN | fields)
         assert [loss.split(": ")[:2] for loss in result["not_imported"]] == [["/web", setting]]
@@ -192,14 +219,14 @@ def test_each_setting_that_is_lost_is_named(convert):
 def test_a_service_that_must_not_run_is_commented_out(convert):
     volume = {"containerPath": "data", "mode": "RW", "persistent": {"size": 10}}
     for fields in [
-        {"instances": 0},
         {"instances": 1001},
         {"id": "a" * 64},
         {"container": {"volumes": [volume]}},
         {"container": {"image": "docker:///shop"}},
         {"container": {"docker": {"Image": "shop"}}},
         {"networks": [{"mode": "container"}]},
-        in_docker(parameters=[{"key": "volume", "value": "/a:/b"}]),
+        with_parameter("user", "1000"),
+        with_parameter("net", "blue"),
     ]:
         result = convert([PLAIN | fields, PLAIN | {"id": "other"}])
         assert keys(result) == keys(convert(PLAIN | {"id": "other"})), fields
@@ -233,13 +260,34 @@ def test_warnings_name_passwords_without_showing_them(convert):
 
     assert not result["not_imported"]
     assert [warning.removeprefix("/web: ")[:27] for warning in result["warnings"]] == [
-        "no load balancer will serve",
         "the label 'mesos.service' i",
-        "marathon-lb reads the label",
         "env.DB may hold a password.",
         "env.DB_PASSWORD may hold a ",
+        "marathon-lb will not find t",
     ]
     assert "swordfish" not in str(result["warnings"])
+
+
+def test_routes_are_proposed_and_names_that_will_not_resolve_are_listed(convert):
+    labels = {"HAPROXY_1_VHOST": "a.example, b.example", "HAPROXY_1_PORT": "8080"}
+    labels |= {"HAPROXY_2_AUTH": "admin", "HAPROXY_3_ENABLED": "false"}
+    variables = {"DB": "pg://db-shop.Marathon.mesos.:5432/a", "OTHER": "marathon.mesos.example"}
+    result = convert(PLAIN | {"ports": [10000, 1, 2, 3], "labels": labels, "env": variables})
+
+    routes = tomllib.loads(result["routes"])["route"]
+    assert [(one["listen"], one.get("host"), one["port"]) for one in routes] == [
+        (10000, None, 0),
+        (8080, None, 1),
+        (80, "a.example", 1),
+        (80, "b.example", 1),
+    ]
+    assert "route" not in tomllib.loads(result["file"]) and "# listen = 8080" in result["file"]
+    assert [warning.removeprefix("/web: ")[:39] for warning in result["warnings"]] == [
+        "db-shop.marathon.mesos stops resolving ",
+        "no route is proposed for port 2",
+        "'mesos proxy' has nothing like the labe",
+        "marathon-lb will not find this service.",
+    ]
 
 
 def places(value, path=()):
