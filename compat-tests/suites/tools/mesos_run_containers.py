@@ -14,7 +14,7 @@ from harness.docker_tasks import daemon  # noqa: F401
 from harness.long import long
 from harness.own_cluster import OwnCluster
 from harness.secret_tasks import file_resolver
-from harness.takeover import RELEASED
+from harness.takeover import RELEASED, ReleasedAgent
 from harness.waiting import eventually
 from suites.tools.support import container_site
 from suites.tools.support.container_site import needs_containers, removing_containers
@@ -99,7 +99,7 @@ def test_a_docker_task_gets_its_secret_and_hears_of_an_unused_healthcheck(start,
 def test_an_older_agent_fails_a_task_with_the_cause(start, tmp_path, agent):
     if agent == "released" and not RELEASED.exists():
         pytest.skip("COMPAT_RELEASED is not set: scripts/test --release sets it")
-    mesos = start(agent_class=OracleAgent if agent == "apache" else released_agent)
+    mesos = start(agent_class=OracleAgent if agent == "apache" else ReleasedAgent)
     (tmp_path / "app.ini").write_text("a = 1\n")
     run = f"run {DOCKER} -v {tmp_path}:/out"
 

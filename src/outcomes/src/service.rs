@@ -2,6 +2,8 @@
 
 /// The key of the task label that names a service.
 pub const LABEL: &str = "mesos.service";
+/// The key of the task label that lists its ports in their order, which its resources do not keep.
+pub const PORT_ORDER_LABEL: &str = "mesos.run-ports";
 
 /// Stands for a UUID.
 const MARK: &str = "\0";

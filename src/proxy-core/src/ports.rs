@@ -8,7 +8,7 @@ use crate::routes::PortChoice;
 pub(crate) struct Ports {
     /// From the task's resources.
     held: Vec<RangeInclusive<u16>>,
-    /// From its `DiscoveryInfo`, and then from its container's port mappings.
+    /// From a label of `mesos run`, its `DiscoveryInfo`, and then from its container's port mappings.
     declared: Vec<Declared>,
 }
 
@@ -27,6 +27,14 @@ impl Ports {
             held: ranges.filter_map(valid_part).collect(),
             declared: Vec::new(),
         };
+
+        let labels = task.labels.labels.iter();
+        let order = labels.filter(|label| label.key == outcomes::service::PORT_ORDER_LABEL);
+        for text in order.flat_map(|label| label.value.split(',')) {
+            if let Ok(number) = text.parse() {
+                ports.declare(Number(number), None, None);
+            }
+        }
 
         for port in &task.discovery.ports.ports {
             ports.declare(port.number, port.name.clone(), port.protocol.as_deref());
