@@ -32,11 +32,14 @@ def test_both_workers_register_and_the_application_prints_its_sum(daemons, tmp_p
     home = next(venv.glob("lib/python*/site-packages/pyspark"))
     port, web_port = free_port(), free_port()
     resources = f"cpus:8;mem:16384;ports:[{port}-{port}]"
-    node = OwnCluster(daemons, hostname="localhost", resources=resources)
+    # The host name leads elsewhere than to the agent's address, as Debian's own name does.
+    node = OwnCluster(daemons, hostname="127.0.1.1", resources=resources)
     mesos = Mesos(tmp_path, node.master.address)
 
-    here = {"nobody": USER, "node1": "localhost", "/opt/spark": home, "/tmp/mesos": tmp_path}
-    here |= {"31077": port, "8080": web_port}
+    here = {"nobody": USER, "node1": "127.0.1.1", "/opt/spark": home, "/tmp/mesos": tmp_path}
+    java = str(jvm_packages.java_for_spark())
+    here["/usr/lib/jvm/java-17-openjdk-amd64"] = java
+    here |= {"10.0.0.1": "127.0.0.1", "31077": port, "8080": web_port}
 
     def local(text):
         return re.sub("|".join(map(re.escape, here)), lambda found: str(here[found[0]]), text)
@@ -50,6 +53,7 @@ def test_both_workers_register_and_the_application_prints_its_sum(daemons, tmp_p
     (tmp_path / "sum.py").write_text(re.search(r"<<'PYTHON'\n(.*?)^PYTHON", page, re.M | re.S)[1])
     search_path = f"{venv}/bin:{mesos.environment['PATH']}"
     environment = mesos.environment | {"PATH": search_path, "SPARK_LOCAL_IP": "127.0.0.1"}
+    environment["JAVA_HOME"] = java
 
     with mesos.running(f"run --file {tmp_path}/spark.toml"):
         submit = step(PAGE, "submit")
