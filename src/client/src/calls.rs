@@ -57,6 +57,11 @@ pub enum Write<'a> {
         agent: &'a str,
         volumes: Vec<Resource>,
     },
+    GrowVolume {
+        agent: &'a str,
+        volume: Box<Resource>,
+        addition: Box<Resource>,
+    },
     UnreserveResources {
         agent: &'a str,
         resources: Vec<Resource>,
@@ -169,6 +174,17 @@ impl Write<'_> {
                 "CREATE_VOLUMES",
                 json!({ "agent_id": id(agent), "volumes": list(volumes) }),
             ),
+            Self::GrowVolume {
+                agent,
+                volume,
+                addition,
+            } => {
+                let (volume, addition) = (to_json(&**volume), to_json(&**addition));
+                (
+                    "GROW_VOLUME",
+                    json!({ "agent_id": id(agent), "volume": volume, "addition": addition }),
+                )
+            }
             Self::UnreserveResources { agent, resources } => (
                 "UNRESERVE_RESOURCES",
                 json!({ "agent_id": id(agent), "resources": list(resources) }),

@@ -2,6 +2,8 @@
 
 mod confirmation;
 mod create;
+mod disks;
+mod grow;
 
 use outcomes::runbooks;
 use proto::mesos;
@@ -39,6 +41,13 @@ pub enum Volume {
         It is safe to repeat, also after an interruption."
     )]
     Create(create::Create),
+    /// Enlarge a persistent volume that no task uses, and keep its data
+    #[command(
+        after_help = "Example: mesos volume grow pg-data --agent node7 --size 20GB\n\n\
+        It uses the free disk of the volume's reservation, and reserves the rest. \
+        It is safe to repeat, also after an interruption."
+    )]
+    Grow(grow::Grow),
     /// List persistent volumes
     #[command(after_help = "Example: mesos volume list --agent node7")]
     List(Listing),
@@ -268,6 +277,7 @@ impl Volume {
         let cluster = &Cluster::find(options).await?;
         let (volume, filter, preview) = match &self {
             Self::Create(create) => return create.run(cluster).await,
+            Self::Grow(grow) => return grow.run(cluster).await,
             Self::List(listing) => {
                 return listing
                     .print(cluster, |reserved| reserved.volume.is_some())

@@ -3,8 +3,6 @@
 //! The reservation has a label with the volume's name. Each step therefore follows from the
 //! master's list, so the command can be repeated, and it never touches another reservation.
 
-use std::time::{Duration, Instant};
-
 use proto::mesos::offer::operation::Type;
 use proto::mesos::resource::disk_info::Persistence;
 use proto::mesos::resource::{DiskInfo, ReservationInfo, reservation_info};
@@ -13,20 +11,16 @@ use tokio::time::sleep;
 
 use super::Reserved;
 use super::confirmation::Confirmation;
+use super::disks::{self, ATTEMPTS, POLL_INTERVAL, is_conflict, megabytes};
+use crate::mesos::Failure;
 use crate::mesos::client::Write;
 use crate::mesos::cluster::Cluster;
 use crate::mesos::cluster::names::Prefix;
 use crate::mesos::model::rounded;
 use crate::mesos::output::note;
-use crate::mesos::{Failure, Kind};
 use service_core::definition::values;
 
 const LABEL: &str = "mesos.volume";
-/// How long the master gets to list the result of a call that it has accepted.
-const LIST_TIMEOUT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// The master refuses a call if it has just offered the disk again.
-const ATTEMPTS: usize = 4;
 
 #[derive(clap::Args)]
 pub struct Create {
@@ -59,24 +53,12 @@ struct Found {
     spare: Vec<Resource>,
 }
 
-fn megabytes(disk: &Resource) -> f64 {
-    rounded(disk.scalar.map_or(0.0, |scalar| scalar.value))
-}
-
-fn is_conflict(failure: &Failure) -> bool {
-    let refusal = failure.refusal.as_ref();
-    refusal.is_some_and(|refusal| refusal.status == 409)
-}
-
 impl Create {
     pub async fn run(&self, cluster: &Cluster) -> Result<(), Failure> {
         let mut agents = cluster.agents().await?;
         cluster.master.mark_disconnected(&mut agents).await?;
         let agent = Prefix::Refuse.find(&agents, &self.agent)?;
-        if agent.is_away() {
-            let text = format!("Agent {} is disconnected", agent.hostname);
-            return Err(Kind::Unreachable.because(text));
-        }
+        disks::check_connected(agent)?;
 
         let creation = Creation {
             options: self,
@@ -97,9 +79,8 @@ impl Create {
         let name = format!("Volume '{}' on {}", self.volume, agent.hostname);
         let size = found.volume.as_ref().map_or(0.0, megabytes);
         if size != rounded(self.size) {
-            return Err(Failure::new(format!(
-                "{name} exists with another size, {size} MB"
-            )));
+            let failure = Failure::new(format!("{name} exists with another size, {size} MB"));
+            return Err(failure.and("To enlarge it, use 'mesos volume grow'"));
         }
         let outcome = if has_existed { "exists" } else { "is created" };
         cluster.format.done(&format!("{name} {outcome}."))
@@ -114,13 +95,7 @@ struct Creation<'a> {
 
 impl Creation<'_> {
     async fn read(&self) -> Result<Found, Failure> {
-        let agents = self
-            .cluster
-            .master
-            .admitted_agents(Some(self.agent))
-            .await?;
-        let own = agents.iter().filter(|agent| agent.id == self.agent);
-        let reserved: Vec<_> = own.flat_map(super::of).collect();
+        let reserved = disks::reservations(self.cluster, self.agent).await?;
 
         let (id, role) = (&self.options.volume, &self.options.role);
         let label = format!("{LABEL}={id}");
@@ -228,16 +203,7 @@ impl Creation<'_> {
 
     /// Returns whether the list has changed in time.
     async fn wait_for_change(&self, before: &Found) -> Result<bool, Failure> {
-        let started = Instant::now();
-        loop {
-            // Only a reading that began after the deadline shows that the time is over.
-            let is_last = started.elapsed() >= LIST_TIMEOUT;
-            let has_changed = self.read().await? != *before;
-            if has_changed || is_last {
-                return Ok(has_changed);
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+        disks::wait_until(async || Ok(self.read().await? != *before)).await
     }
 
     /// Spare disk remains of a removed volume of another size, or if two runs overlap.
