@@ -3,7 +3,7 @@
 
 import contextlib
 import os
-import shlex
+import re
 import signal
 from pathlib import Path
 
@@ -15,7 +15,7 @@ from harness.cluster import Cluster
 from harness.docker_tasks import daemon  # noqa: F401
 from harness.failover import World
 from harness.long import long
-from harness.procedures import printed
+from harness.procedures import blocks, printed
 from harness.secret_tasks import file_resolver
 from harness.shown_output import step
 from harness.waiting import eventually
@@ -43,6 +43,7 @@ class Site(World):
     def __init__(self, daemons, target, directory, stack):
         self.directory, self.target, self.stack = directory, target, stack
         self.hostnames = ["node1", "node2"]
+        self.file = directory / "db.toml"
         (directory / "secrets").mkdir()
         super().__init__(daemons, target, "replicated_log", migrates=False)
         self.node = self.agents[0]
@@ -51,6 +52,7 @@ class Site(World):
         database.make_image(directory)
         self.do("password")
         self.password = (directory / "secrets/pg/password").read_text()
+        self.mesos.environment["PGPASSWORD"] = self.password
         self.do("create")
         self.volume = self.node.work_dir / "volumes/roles/db/pg-data"
 
@@ -62,18 +64,33 @@ class Site(World):
                 self.flags["agent"] |= file_resolver(self.directory / "secrets")
         return super().begin(program, kind, **place)
 
-    def script(self, label):
-        text = step(GUIDE, label).script.replace("/etc/mesos/secrets", f"{self.directory}/secrets")
-        return text.replace("docker image", f"docker -H unix://{dockerd.SOCKET} image")
+    def local(self, text):
+        """Both agents are on this machine, so `ssh` only chooses a work directory."""
+        text = re.sub(r"-h node\d", "-h 127.0.0.1", text)
+        text = text.replace("/etc/mesos/secrets", f"{self.directory}/secrets")
+        text = text.replace("docker image", f"docker -H unix://{dockerd.SOCKET} image")
+        text = text.replace("volume=/var/lib/mesos/", "volume=")
+        for number, agent in enumerate(self.agents, 1):
+            text = text.replace(f"ssh root@node{number}", f"env -C {agent.work_dir}")
+        return re.sub(r"db\.(toml|socket|dump)", rf"{self.directory}/\g<0>", text)
 
-    def do(self, label):
-        step(GUIDE, label).check(printed(self.mesos, self.script(label)))
+    def do(self, *labels):
+        for label in labels:
+            block = step(GUIDE, label)
+            block.check(printed(self.mesos, self.local(block.script)))
 
-    def run(self, script):
-        """Replaces the running `mesos run`."""
-        self.stack.close()
-        words = shlex.split(script.replace("\\\n", ""))[1:]
-        _, self.sees = self.stack.enter_context(self.mesos.running(*words))
+    def start(self, definition):
+        self.file.write_text(definition)
+        command = self.local(step(GUIDE, "start").script).removeprefix("mesos ")
+        _, self.sees = self.stack.enter_context(self.mesos.running(command))
+        self.wait_for("1/1 healthy")
+
+    def query(self, text):
+        return database.query(PORT, self.password, text)
+
+    def create_table(self):
+        create = "CREATE TABLE IF NOT EXISTS numbers (number integer)"
+        eventually(lambda: self.query(create) == [], SECONDS, interval=0.5)
 
     def wait_for(self, text):
         def found():
@@ -84,17 +101,17 @@ class Site(World):
         finally:
             print(self.sees(""))
 
-    def start_command(self, containerizer):
+    def definition(self, containerizer):
+        text = self.local(blocks(GUIDE, "toml docker")[0])
         if containerizer == "docker":
-            return self.script("start")
+            return text
 
         # The agents read the image from an archive, and Apache's has no resolver.
-        script = self.script("start-mesos").replace("postgres:17", "postgres")
+        lines = text.replace("postgres:17", "postgres").splitlines()
+        own = blocks(GUIDE, "toml mesos")[0].splitlines()
         if self.target == "upstream":
-            (file,) = [line for line in self.script("start").splitlines() if "_FILE" in line]
-            (secret,) = [line for line in script.splitlines() if "--env-secret" in line]
-            script = script.replace(secret, file)
-        return script
+            own = [own[0], lines[-2], own[2].replace(" }", f", {lines[-1].partition('{')[2]}")]
+        return "\n".join(lines[:-4] + own)
 
     def replica(self):
         (address,) = self.mesos.json("service show db")["addresses"]
@@ -137,11 +154,9 @@ def site(target, daemons, tmp_path):
 
 @pytest.mark.parametrize("containerizer", ["docker", "mesos"])
 def test_every_committed_row_survives(site, containerizer):
-    start = site.start_command(containerizer)
-    site.run(start)
-    site.wait_for("1/1 healthy")
-    create = "CREATE TABLE IF NOT EXISTS numbers (number integer)"
-    eventually(lambda: database.query(PORT, site.password, create) == [], SECONDS, interval=0.5)
+    definition = site.definition(containerizer)
+    site.start(definition)
+    site.create_table()
     with pytest.raises(ConnectionError, match="password authentication failed"):
         database.query(PORT, "wrong", "SELECT 1")
     assert not any(site.password in text for text in site.endpoints())
@@ -181,7 +196,8 @@ def test_every_committed_row_survives(site, containerizer):
         site.wait_for(" failed: ")
         check("after a crash", replaced=True)
 
-        site.run(start.replace("--mem 512MB", "--mem 600MB --update"))
+        site.file.write_text(definition.replace("512MB", "600MB"))
+        site.mesos(site.local("service reload --control db.socket"))
         site.wait_for("Killing the old replica")
         site.mesos("service show db --wait")
         site.wait_for("Update complete")
@@ -209,14 +225,59 @@ def test_every_committed_row_survives(site, containerizer):
 @pytest.mark.parametrize("containerizer", ["docker", "mesos"])
 def test_a_parent_of_the_images_volume_keeps_the_data_or_is_found_out(site, containerizer):
     site.do("path")
-    start = site.start_command(containerizer)
-    site.run(start.replace(f"pg-data:{database.DATA}", "pg-data:/var/lib/postgresql"))
+    definition = site.definition(containerizer)
+    site.start(definition.replace(f"pg-data:{database.DATA}", "pg-data:/var/lib/postgresql"))
 
     if containerizer == "mesos" or site.target == "ours":
-        site.wait_for("1/1 healthy")
         assert (site.volume / "data/PG_VERSION").exists()
     else:
         # Apache's agent runs the task, so the guide's check must find no file.
-        site.wait_for("1/1 healthy")
         assert list(site.volume.rglob("PG_VERSION")) == []
+    site.do("end")
+
+
+def test_every_committed_row_survives_a_growth_and_a_move(site):
+    site.start(site.definition("docker"))
+    site.create_table()
+    version = site.replica().partition("-")[0]
+
+    with database.Writer(PORT, site.password) as writer:
+
+        def check(hostname):
+            goal = len(writer.committed) + 3
+            eventually(lambda: len(writer.committed) >= goal, SECONDS, "more rows", 0.5)
+            assert writer.lost() == set()
+            (address,) = site.mesos.json("service show db")["addresses"]
+            assert address["hostname"] == hostname
+            assert address["task_id"].startswith(version)
+
+        check("node1")
+        site.do("stop")
+        assert site.servers() == []
+        site.do("grow", "resume")
+        check("node1")
+
+        site.do("create-new", "stop", "copy", "switch", "resume")
+        check("node2")
+        assert site.servers() == []
+        site.mesos("volume remove pg-data --agent node1 --yes")
+        check("node2")
+    site.do("end")
+
+
+def test_a_backup_is_restored_in_place_and_after_the_loss_of_the_host(site):
+    site.start(site.definition("docker"))
+    site.create_table()
+    site.query("INSERT INTO numbers VALUES (1)")
+    site.do("backup")
+    site.query("UPDATE numbers SET number = 2")
+    site.do("restore")
+    assert site.query("SELECT number FROM numbers") == ["1"]
+
+    site.node.kill()
+    os.kill(site.postmaster(), signal.SIGKILL)
+    eventually(lambda: site.servers() == [], SECONDS)
+    site.do("gone", "create-new", "switch", "resume", "restore")
+    assert site.query("SELECT number FROM numbers") == ["1"]
+    assert (site.agents[1].work_dir / "volumes/roles/db/pg-data/PG_VERSION").exists()
     site.do("end")

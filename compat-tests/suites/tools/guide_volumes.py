@@ -21,7 +21,7 @@ def host(machines):
 
 
 def keep_a_row_and_destroy_it(reader):
-    for label in "create", "function", "write", "read":
+    for label in "create", "function", "write", "read", "grow", "read":
         reader.do(label)
 
     database = reader.do("check").strip()
@@ -57,6 +57,7 @@ def test_on_an_installed_cluster_the_row_also_survives_a_restart_of_the_agent(si
     with terminal(GUIDE, site.host("master1")) as reader:
         reader.run(adapted("create") + adapted("function"))
         reader.do("write")
+        reader.run(adapted("grow"))
 
         site.run("systemctl restart mesos-agent", "agent1")
         site.wait_registered()

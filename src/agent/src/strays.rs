@@ -9,6 +9,15 @@
 //!
 //! The core decides when a scheduled stray is due, as for any sandbox. Recovery and registration
 //! wait for nothing here.
+//!
+//! | Sandbox | Its delay counts from |
+//! |---|---|
+//! | Its executor ended before the restart | The executor's end |
+//! | Its executor was running at the restart | When an agent first finds it unused |
+//! | Untracked | When an agent with the flag first finds it unused |
+//!
+//! With the Docker containerizer, only a response from Docker shows that a sandbox is unused. The
+//! directories above a waiting sandbox stay as long, which counts in `gc/path_removals_failed`.
 
 mod layout;
 pub(crate) mod record;

@@ -1,6 +1,16 @@
 //! Leaves an ended task's exclusive volume in the sandbox while the container's processes can write
 //! to it, and tells the agent. They would keep their access after a lazy unmount, and a restarted
 //! agent could not find them.
+//!
+//! The manual lists the writers that this misses. The less obvious causes are these:
+//!
+//! * A volume is looked for only at its path. If a task has renamed a directory above it, the
+//!   volume stays in the sandbox until the executor exits.
+//! * A symbolic link in the root of a disk is not resolved, because that could hang.
+//! * A hold is not stored. After a restart, it is found again for an exited executor only if a
+//!   Mesos container was launched with the volume.
+//! * Apache Mesos has removed an ended task's volume from the sandbox, where it is looked for.
+//! * A process with nothing open can write again if its own executor gets the volume back.
 
 use std::sync::Arc;
 use std::time::Duration;

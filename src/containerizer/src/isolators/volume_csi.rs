@@ -1,5 +1,14 @@
 //! `volume/csi`: volumes of plugins that speak the Container Storage Interface, made by somebody else before.
 //!
+//! The tasks on an agent share one mount of each volume. That mount is writable even if the first
+//! task has the mode RO. It is read-only if the `access_mode` is `MULTI_NODE_SINGLE_WRITER` or ends
+//! with `READER_ONLY`, if the volume is a block device, or if the plugin keeps refusing a writable
+//! mount.
+//!
+//! After a reboot, the lost tasks' volumes are unpublished, because they may have moved to another
+//! node. A call that returns `ABORTED` or times out is retried. A full disk fails new mounts, and
+//! delays a resource provider's operations, but unmounting works.
+//!
 //! Upstream: `src/slave/containerizer/mesos/isolators/volume/csi/isolator.cpp`.
 
 use std::fmt::Debug;

@@ -10,6 +10,11 @@
 //! | A closed volume is mounted | It is opened, because an image can switch to any user |
 //! | A group is about to start | Its writers get the empty exclusive volumes |
 //!
+//! A group's volume keeps an owner other than root if one of the tasks runs as that user. If an
+//! operator has given it to a third user, it also keeps that owner if a task runs as root. When a
+//! volume on a MOUNT disk is destroyed, the ACL entries that give a user all rights on the disk's
+//! root are removed. As in Apache Mesos, the root keeps its owner until another user gets it.
+//!
 //! A failure is logged, and fails no launch. A user who is not let in gets an error from the
 //! volume. A volume that cannot be closed stays readable for others.
 

@@ -4,6 +4,7 @@
 //! A volume is *lasting* if it is a driver's or a CSI volume, a host's directory or regular file in
 //! mode RW, or a path in the sandbox that leads to one of those or to a persistent volume. A task
 //! loses nothing without any other volume, such as the `tmp` that dcos-commons maps to `/tmp`.
+//! Checks and `mesos task exec` are never refused.
 
 use std::path::{Path, PathBuf};
 
