@@ -129,7 +129,7 @@ def test_the_readme_names_the_release():
 def released_paths():
     """Each page, with the texts that its readers come for."""
     lines = RELEASED_PATHS.read_text().splitlines()
-    rows = [line.split(" | ") for line in lines if line and not line.startswith("#")]
+    rows = [line.split(" | ") for line in lines if " | " in line and not line.startswith("#")]
     return {path: subjects for path, *subjects in rows}
 
 
@@ -155,6 +155,16 @@ def test_each_released_path_has_its_subjects():
     for path, subjects in released_paths().items():
         text = (REPOSITORY / "docs" / path).read_text()
         assert [subject for subject in subjects if subject not in text] == [], path
+
+
+def test_the_changelog_leads_from_each_merged_page_to_its_successor():
+    merged = re.findall(r"(?m)^(\S+) -> (\S+)$", RELEASED_PATHS.read_text())
+    entries = (REPOSITORY / "CHANGELOG.md").read_text().split("\n* ")
+    for path, successor in merged:
+        assert not path.startswith("runbooks/"), "the previous release's daemons still name it"
+        assert successor in released_paths()
+        name = path.rpartition("/")[2]
+        assert any(f"`{name}`" in entry and f"(docs/{successor})" in entry for entry in entries), path
 
 
 def expand_braces(path):
