@@ -79,7 +79,7 @@ def test_a_configuration_file_is_read_only_at_its_path(start, tmp_path, containe
     (tmp_path / "app.ini").write_text("a = 1\n")
     dockerd.make_image("tool:3", changes=["USER 1234"])
     container = CONTAINERS[containerizer].replace(dockerd.IMAGE, "tool:3 --image-user")
-    run = f"run {container} --user nobody --config-file {tmp_path}/app.ini:/etc/new/app.ini"
+    run = f"run {container} --config-file {tmp_path}/app.ini:/etc/new/app.ini"
     script = "cat /etc/new/app.ini; if echo changed >/etc/new/app.ini; then exit 9; fi"
     assert mesos(f"{run} -- sh -c", script) == "a = 1\n"
 
