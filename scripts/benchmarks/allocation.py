@@ -1,4 +1,8 @@
-"""What a round of allocation costs with many roles at their quota, and how long calls wait meanwhile."""
+"""What a round of allocation costs with many roles at their quota, and how long calls wait meanwhile.
+
+While all agents are offered, a KILL waits for a slice of up to 1,000 offers. In 1.11.0, most KILLs
+fall into the long rounds, during which no offer is sent, so its 99th percentile is lower.
+"""
 
 import contextlib
 import multiprocessing

@@ -1,4 +1,9 @@
-"""What a sleeping task costs its machine, in its executor and helper, and in the agent."""
+"""What a sleeping task costs its machine, in its executor and helper, and in the agent.
+
+100 tasks with an image and without checks sleep for a minute. The memory of executors and helpers
+is their proportional set size, without the kernel's. The agent's figures are what the tasks add to
+an idle agent. A wake-up is a voluntary context switch.
+"""
 
 import os
 import pathlib

@@ -1,4 +1,8 @@
-"""Measures one group of rows for one side, and prints its rounds as JSON. `command` runs this in namespaces of its own."""
+"""Measures one group of rows for one side, and prints its rounds as JSON. `command` runs this in namespaces of its own.
+
+A cold start includes the verification of digests, but not the flush of the layers. Its largest cost
+is the kernel's time for creating the files.
+"""
 
 import contextlib
 import json

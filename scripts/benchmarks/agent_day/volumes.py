@@ -1,4 +1,8 @@
-"""Launches with persistent volumes: databases that reserve theirs, and Docker tasks."""
+"""Launches with persistent volumes: databases that reserve theirs, and Docker tasks.
+
+One ACCEPT starts all databases, or all Docker tasks. A preloaded library counts and delays the
+syncs.
+"""
 
 import itertools
 import os

@@ -1,4 +1,9 @@
-"""From the election of a successor until the last agent is back."""
+"""From the election of a successor until the last agent is back.
+
+There are three masters with a replicated log on disk. The time starts when the killed leader's
+ZooKeeper session expires, and includes the registry's recovery and the agents' default backoff. It
+keeps two cores busy.
+"""
 import contextlib
 import shutil
 from collections.abc import Iterator

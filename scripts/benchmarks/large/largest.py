@@ -1,4 +1,8 @@
-"""Whether an agent and a task cost more in the largest cluster than in one of a tenth of its size."""
+"""Whether an agent and a task cost more in the largest cluster than in one of a tenth of its size.
+
+The registry is in memory, and seven agents share a pair of connections at both sizes. Agents
+register with one attempt each. Offers, launches and reconciliation are measured without pings.
+"""
 import contextlib
 import dataclasses
 import functools

@@ -1,4 +1,8 @@
-"""Tasks per second, in a closed loop that keeps the master busy."""
+"""Tasks per second, in a closed loop that keeps the master busy.
+
+v1 schedulers speak JSON and keep 200 tasks in flight for 20 s. A task has three updates, and lasts
+from ACCEPT to the last acknowledgement. `--allocation_interval` is 500 ms.
+"""
 import os
 from collections.abc import Callable
 

@@ -1,4 +1,9 @@
-"""Takes one master through the working day, and measures its CPU time for each row."""
+"""Takes one master through the working day, and measures its CPU time for each row.
+
+That includes kernel time, at the default log level and with the registry in memory. A read is the
+mean of five, the first of which fills the cache. Our memory includes that cache: about one response
+for each format, until two minutes after the last read.
+"""
 import asyncio
 import collections
 import contextlib

@@ -1,4 +1,9 @@
-"""TLS, credentials and ACLs for the secure variant."""
+"""TLS, credentials and ACLs for the secure variant.
+
+All masters use one RSA-2048 key, TLS 1.2, ECDHE-RSA-AES128-GCM-SHA256 and P-256; P-384 costs
+several times as much. Most of the time for connecting is spent in OpenSSL. A registration includes
+a second handshake, because the master connects to the agent.
+"""
 import asyncio.sslproto
 import base64
 import functools

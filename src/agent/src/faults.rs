@@ -1,4 +1,6 @@
 //! The agent's lasting faults, for doctor, the metrics and the log. They decide nothing.
+//!
+//! In `mesos_fault_duration_seconds`, the label `cause` is `error`, `hang` or `reboot`.
 
 mod docker;
 mod former_id;

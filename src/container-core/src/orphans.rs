@@ -5,6 +5,10 @@
 //!
 //! A launch's wait does not count toward `--executor_registration_timeout`. Running tasks, kills,
 //! nested and standalone containers, and the reregistration of an agent with an ID do not wait.
+//!
+//! A process keeps running if the agent cannot tell which container it belongs to. A Docker
+//! container without an agent's labels counts as this agent's, unless its sandbox is visible in
+//! another work directory.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,11 @@
 //! How masters and agents verify a message that comes from another address than its sender advertises.
 //!
 //! The challenges are messages that Apache Mesos answers too, and that change nothing.
+//!
+//! Updates are accepted only from the agent or executor that they concern, and commands to an agent
+//! only from its master, so a deposed master cannot drain it. After an agent restart, a v0 executor
+//! must keep its address and port. A built-in HTTP executor cannot register over libprocess, which
+//! would bypass `--authenticate_http_executors`.
 
 use libprocess::{Challenge, Message, Verification};
 

@@ -1,6 +1,19 @@
 //! What the running kernel supports.
 //!
 //! Features are probed wherever possible, because distributions backport them to older versions.
+//!
+//! The manual's requirements list the fallbacks that tasks can notice. Those for `O_TMPFILE`
+//! (3.11), cloning across PID namespaces (3.13), `close_range` (5.11) and `CONFIG_PROC_CHILDREN`
+//! change no behavior. These change little:
+//!
+//! * Capabilities that the kernel does not know (3.16 to 5.9) are left out, unless a task requests
+//!   one of 5.8 or 5.9.
+//! * Without the `oom_kill` counter (4.13), OOM kills of Docker containers are detected only from
+//!   Docker's report and the kernel log.
+//! * Without `pidfd_open` (5.3), the exit of a recovered executor or a Docker container is noticed
+//!   up to a second later.
+//! * Without `openat2` (5.6), removing a sandbox takes longer beside many containers.
+//! * Without `memory.peak` (5.19), the message of an OOM kill has the limit instead of the usage.
 
 use std::path::Path;
 

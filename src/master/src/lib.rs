@@ -18,7 +18,8 @@
 //! * Pings, heartbeats, `/health`, the replicated log and the ZooKeeper session do not need the
 //!   core, and continue during a long call.
 //! * The peers' deadlines grow by twice the longest wait of an input, including the wait in the
-//!   queue of TLS handshakes. If inputs wait up to 3 s, a timeout of 60 s ends after 66 s.
+//!   queue of TLS handshakes. If inputs wait up to 3 s, a timeout of 60 s ends after 66 s. The
+//!   timeouts of the registry, ZooKeeper, plug-ins and uploads are not extended.
 //! * A round of allocation yields to calls after about 1,000 offers. Quota and fair shares still
 //!   hold, and the next `--allocation_interval` starts when the round ends.
 //! * While many registrations wait, calls, status updates and allocation can overtake them, for up

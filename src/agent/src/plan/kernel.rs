@@ -1,9 +1,7 @@
 //! Compares the agent's flags with what the kernel supports, at start and in `mesos-preflight`.
 //!
-//! The cgroups isolators check their own controllers. `docs/reference/requirements.md#linux-kernels` lists every feature and fallback.
-//!
-//! The fallbacks for `O_TMPFILE` (3.11), cloning across PID namespaces (3.13), `close_range` (5.11)
-//! and `CONFIG_PROC_CHILDREN` change no behavior, so the manual omits them.
+//! The cgroups isolators check their own controllers. `docs/reference/requirements.md` lists the
+//! fallbacks that tasks can notice, and `linux::kernel` the others.
 
 use containerizer::{Isolation, KernelFeature};
 use linux::kernel::{Kernel, OLDEST};

@@ -16,9 +16,7 @@
 //!   offers.
 //!
 //! `scripts/bench sharing` compares both policies with Apache Mesos 1.11.0, and draws
-//! docs/reference/sharing.svg. It measures each bar for about a minute on a two-core machine, with
-//! a real master, model schedulers and 20 simulated agents of 8 CPUs, or 100 agents for quota with
-//! ports.
+//! docs/reference/sharing.svg.
 
 mod order;
 mod withheld;
