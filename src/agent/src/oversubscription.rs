@@ -1,5 +1,8 @@
 //! Polls the plug-ins of `--resource_estimator` and `--qos_controller`, and passes their answers to the core.
 //!
+//! A plug-in's first call comes after the agent has recovered, and each interval starts when a call
+//! ends.
+//!
 //! Upstream: `Slave::forwardOversubscribed`, `Slave::qosCorrections`, `Slave::usage`.
 
 use std::time::Duration;

@@ -53,6 +53,11 @@
 //!   the pod's limits show a copy of them, because Java and Go read only their own cgroup. A
 //!   command check gets that copy only if its parent already has a `leaf`.
 //!
+//! Two more rules concern hung programs and directories. If an executor in Docker registers before
+//! Docker reports its start, its tasks wait for that report, and killing them takes up to 20 s.
+//! With `--gc_non_executor_container_sandboxes`, a group's ended tasks keep their directories in
+//! `--runtime_dir` as long as their sandboxes.
+//!
 //! Upstream: `src/slave/containerizer/{composing,docker,fetcher}.cpp`,
 //! `src/slave/containerizer/mesos/{containerizer,launcher}.cpp`.
 

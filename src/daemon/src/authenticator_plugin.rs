@@ -1,4 +1,6 @@
 //! An HTTP authenticator that asks a plug-in. See docs/plugins/kinds.md#http-authenticators.
+//!
+//! Calls with the same `Mesos-Stream-Id` stay in order, however long each takes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

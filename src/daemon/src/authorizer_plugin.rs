@@ -1,4 +1,9 @@
 //! Fetches and caches the permissions that an authorizer plug-in grants. See docs/plugins/kinds.md#authorizers.
+//!
+//! The permissions of connected frameworks are refreshed in the background, at most once a second,
+//! and the old ones apply meanwhile. A response is invalid if it exceeds the limits, or has an
+//! unknown action, objects that an action cannot have, a denying rule that matches nothing, or a
+//! lifetime out of range.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};

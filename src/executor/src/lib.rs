@@ -18,6 +18,13 @@
 //! state of the disk. While a command check runs in Docker, the executor polls Docker's `/version`,
 //! so that the check's failure does not count if Docker or containerd has stopped responding.
 //!
+//! While the sandbox hangs, a command check that exceeds its timeout is an excused failure. It
+//! keeps running, and no second one starts. Failures count again from the first check that starts
+//! after the sandbox has responded.
+//!
+//! While containerd is down, a non-root executor may be unable to send the stop signal, so its
+//! Docker task is killed after the grace period.
+//!
 //! Upstream: `src/exec/exec.cpp`, `src/executor/{executor,v0_v1executor}.cpp`,
 //! `src/launcher/{executor,default_executor,docker_executor}.cpp`, `src/checks`.
 

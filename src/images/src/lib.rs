@@ -53,6 +53,11 @@
 //! or when a pull needs the space. Those that an earlier release left, and all layers of a store
 //! that another agent may have used, stay until a pruning.
 //!
+//! A pull that does not fit on the disk frees its space again, and its error names
+//! `--docker_store_dir`. With a path in `--docker_registry`, the next repository is tried after a
+//! 400, 401, 403 or 404, and the one in `library` only after a 404. An interrupted copy from HDFS
+//! starts again.
+//!
 //! # Flushing
 //!
 //! Tasks start while their new layers are still in `unflushed`. After a reboot, such layers are

@@ -27,6 +27,28 @@
 //! are dropped, and the peer's registration reconciles its state.
 //!
 //! docs/reference/connections.md says what operators see of all this.
+//!
+//! # Limits
+//!
+//! * The kernel ends a stalled connection after about 16 minutes, by default.
+//! * A link also breaks if a connection takes more than a second to open, and the peer has started
+//!   meanwhile. So does one whose peer is suspended while it opens, for longer than the peer has
+//!   run, unless the peer's clock is corrected.
+//! * If a proxy accepts connections for a process that has exited, and leaves them open, the exit
+//!   is noticed up to 10 s later.
+//! * After a reboot, an Apache peer can get messages that were queued for its predecessor. If it
+//!   cannot register, its dead tasks stay TASK_RUNNING until its machine resets the old connection,
+//!   which a firewall can prevent. They also stay if its predecessor reregistered during the stall.
+//! * A message that a master sends after its link has broken goes to whichever process then has the
+//!   address, as in Apache Mesos. An agent ignores such a shutdown until it has an ID.
+//! * If a temporary connection stalls after it has opened, its messages can arrive after those of a
+//!   new link.
+//! * The master discards its messages for an unreachable agent, so that an old launch cannot arrive
+//!   later.
+//! * A master that is elected again within 20 minutes can take that long to notice that a driver
+//!   exited during its SUBSCRIBE.
+//! * A connection that the master resets during a partition leaks one file descriptor in the agent
+//!   or driver. A timeout would look like their exit to the master.
 
 mod registration;
 mod resend;

@@ -1,4 +1,9 @@
 //! `--hooks`: the calls to the plug-ins. [`master_core::hooks`] decides their order and merges the answers.
+//!
+//! Hooks get one call at a time for each framework. Later hooks do not see a rejected task, and its
+//! resources count as declined. `--offer_timeout` does not rescind an offer whose launch waits for
+//! hooks. If anything else does, the tasks get TASK_DROPPED or TASK_LOST. After a teardown or a
+//! change of leader, nothing is launched.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Once};

@@ -1,5 +1,8 @@
 //! Tasks that keep exiting with status 0. If they have a health check, they are either a broken
 //! service or a series of short jobs. A declared count shows that they are a service.
+//!
+//! Three in a row count if each exited within 30 s. Without a declared count, one must once have
+//! run for 10 minutes.
 
 use crate::index::Index;
 use crate::{

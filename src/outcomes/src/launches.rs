@@ -1,6 +1,9 @@
 //! Do launches succeed, on each agent and for each service?
 //!
 //! Some jobs fail in any cluster. Failures count only if similar tasks, elsewhere or earlier, make them too unlikely to be chance.
+//!
+//! Tasks without labels, some of which finish, are a crash loop if over 5 in 6 have failed, or at
+//! least 5 in a row where failures used to be rare.
 
 mod agents;
 mod stalls;

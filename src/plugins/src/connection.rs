@@ -1,4 +1,7 @@
 //! Unary gRPC calls on one HTTP/2 connection. Messages stay encoded here, so that this code is compiled once.
+//!
+//! If the program closes a connection, for example with GOAWAY, the daemon reconnects without
+//! another `Initialize`, and resends the calls that the program did not accept.
 
 use std::error::Error as _;
 use std::pin::Pin;

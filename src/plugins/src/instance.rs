@@ -1,4 +1,7 @@
 //! A program from one successful start to its end, as its callers see it.
+//!
+//! Each answer restarts the deadlines of the calls behind it. Calls that were sent within a second
+//! of each other may be answered in any order. Any response resets the count of missed deadlines.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

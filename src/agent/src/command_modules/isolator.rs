@@ -1,4 +1,8 @@
 //! `com_criteo_mesos_CommandIsolator`: scripts for five of an isolator's methods.
+//!
+//! Up to 16 usage scripts run for a request, or 4 if the agent has an isolator plug-in.
+//!
+//! Unlike the C++ module, this one also cleans up orphaned containers.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};

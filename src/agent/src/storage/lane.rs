@@ -1,4 +1,6 @@
 //! The thread of one lane: runs a [`WriteQueue`] against the work directory and the clock.
+//!
+//! Queued operations share one write, except a DESTROY, and a CREATE on a PATH or MOUNT disk.
 
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};

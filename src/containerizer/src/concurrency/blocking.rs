@@ -2,6 +2,8 @@
 //!
 //! [`Dependency::Local`] and [`Dependency::Kill`] use the runtime's pool of 512 threads, and together leave a quarter of it free.
 //! Every other call gets a thread of its own, so that no number of hung dependencies can exhaust the pool.
+//!
+//! A `/files` download from a hung share occupies a thread.
 
 use libprocess::threads::spawn_outside_pool;
 use tokio::sync::oneshot;

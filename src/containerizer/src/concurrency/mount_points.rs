@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 
 /// How long a copy of the mount table is used.
+/// For this long, a newly mounted file system can share the queue of the one that contains it.
 const MAX_AGE: Duration = Duration::from_secs(2);
 /// A path that seems to be on the root file system may lead elsewhere through a symbolic link. Such paths are told apart by this
 /// many leading components, including `/`.

@@ -2,6 +2,8 @@
 //!
 //! After `docker restart` or `docker start`, such a container would run beside its replacement, on resources that the master has
 //! freed. One `docker ps` checks them all. Unlike `docker events`, polling misses nothing while the daemon restarts.
+//!
+//! With `--no-docker_kill_orphans`, a restart of the agent ends this watch.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

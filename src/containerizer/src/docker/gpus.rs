@@ -2,6 +2,9 @@
 //!
 //! Docker cannot add devices to a running container, so a container gets only the GPUs that it is launched with. Those
 //! that it releases while it runs are denied in its cgroup.
+//!
+//! If Docker does not respond when the agent starts, a custom executor keeps access to GPUs that it
+//! releases, until the agent's next restart.
 
 use std::collections::HashMap;
 

@@ -2,6 +2,15 @@
 //!
 //! At a launch, [`backing`] puts a persistent volume's own directory in the place of an anonymous
 //! volume. Other hidden data fails the launch. A running container is only reported.
+//!
+//! A persistent volume cannot back a `VOLUME`, so that the task fails, if:
+//!
+//! * The directory, or one above it in the volume, is a symbolic link.
+//! * Its path in the image or on the agent, which can contain the executor's ID, has a comma, a
+//!   quote or a line break.
+//! * Another container, such as an orphan, has the volume mounted.
+//! * The `VOLUME` is above the volume, in the sandbox or through a symbolic link of the image.
+//! * The task has the parameter `volumes-from`.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};

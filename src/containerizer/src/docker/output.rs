@@ -2,6 +2,9 @@
 //!
 //! That client ends with the Docker daemon, or with the agent's container, while the executor runs
 //! on. This needs nothing from the executor, whose image can be of any release.
+//!
+//! With a `--container_logger`, the output after an outage of Docker is only in `docker logs` if
+//! the agent has restarted since the launch.
 
 use std::path::PathBuf;
 use std::sync::Arc;

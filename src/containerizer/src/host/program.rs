@@ -1,4 +1,7 @@
 //! The agent's side of [`launch::program`]: helper calls without a thread, and a bound on how many run at a time.
+//!
+//! A timeout excludes the time in a queue. If a program exits by itself, a daemon that it started
+//! keeps running.
 
 use std::ffi::OsStr;
 use std::process::Command;

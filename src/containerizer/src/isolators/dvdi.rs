@@ -1,6 +1,9 @@
 //! The built-in replacement for the module dvdi: external volumes that an executor's `DVDI_VOLUME_*` variables ask for.
 //!
 //! It keeps its volumes in the records of `docker/volume`, so a volume stays mounted while either isolator uses it.
+//!
+//! A shared volume is mounted once, and once more for its first new container after an agent
+//! restart.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;

@@ -3,6 +3,8 @@
 //!
 //! So do this agent's own containers after a change of `--work_dir`. They end only with proof that no other agent has them:
 //! they were launched from this agent's address and network namespace, and nobody has locked their work directory.
+//!
+//! If Apache Mesos launched such a container, its executor must also use the host's network.
 
 use std::cell::OnceCell;
 use std::io;

@@ -4,6 +4,9 @@
 //! * Missing padding after the last file is added.
 //!
 //! It only inserts bytes, and passes on unchanged what it does not understand. Safety does not depend on it: `tar` still checks every name.
+//!
+//! The link must lead to a directory of the same layer. A layer in xz or bzip2 can fail even then,
+//! and fails without its final padding.
 
 mod header;
 #[cfg(test)]

@@ -1,4 +1,13 @@
 //! What may happen to a message in doubt if its receiver cannot recognize a copy.
+//!
+//! Messages from the first half second of a stall are in doubt, and decide when the sender
+//! switches. A connection is dead if it stays stalled although new ones work. An agent registers
+//! again after 75 s without a ping, by default. Messages that still wait for a dead connection are
+//! then lost. `Never` waits until the agent becomes unreachable, even if such a message is only
+//! queued.
+//!
+//! These rules also apply to a peer of ours that has not yet answered on the connection, or has
+//! left too much data unanswered.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 

@@ -1,5 +1,10 @@
 //! The ends of earlier tasks. An agent retries their updates, or replays them after a reboot, when their IDs may
 //! belong to new launches. If it could not write an end, it reports a second one after its restart.
+//!
+//! The master withholds that second end. A framework that has not acknowledged the first gets the
+//! first again, without its `data`. The second is forwarded by a master without a record of the
+//! first: a new leader, an Apache master, or one whose `--max_completed_tasks_per_framework` has
+//! displaced the task.
 
 use proto::mesos::internal::StatusUpdate;
 use proto::mesos::task_status::{Reason, Source};

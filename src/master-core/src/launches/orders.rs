@@ -1,4 +1,8 @@
 //! Accepted kills, shutdowns and teardowns. Each stays on record until what it addressed has ended or cannot return.
+//!
+//! A KILL of an unreachable task is answered like a reconciliation. If the agent returns before it
+//! has seen a task's launch, a KILL of that task loses its policy. A SHUTDOWN then waits for the
+//! task's first update, and is lost if another launch for that executor comes first.
 
 use proto::mesos::KillPolicy;
 

@@ -1,4 +1,19 @@
 //! An agent's reregistration, which reports its tasks and executors.
+//!
+//! Between a delayed report of an Apache agent and its current one, a new leader answers for a
+//! missing task as for an unknown one. It then adopts the task without an update, or kills it if
+//! the agent has confirmed the earlier answer.
+//!
+//! A new leader knows neither the tasks of an unreachable agent nor which were reported as lost, so
+//! two tasks can have one ID. The first rule that applies decides which stays:
+//!
+//! * A task that arrives in TASK_KILLING or a terminal state, or that has a remembered KILL, never
+//!   replaces the other.
+//! * The task that this master launched stays.
+//! * A task on an agent that stayed registered replaces one that was unreachable.
+//! * A live task replaces one that is ending.
+//! * The task that started later, by the agents' clocks, stays. A task without a status counts as
+//!   the later one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -3,6 +3,9 @@
 //! The master itself acknowledges the updates of earlier and stray tasks, because the framework would take them for
 //! those of the listed task. An agent ignores a launch while it has an earlier task with that ID, so the master then asks
 //! about the new task until that has a status.
+//!
+//! An agent's answer that it lacks the earlier task can end the new one only if the master has also
+//! asked about the new task, or has been told to kill it.
 
 use std::collections::BTreeSet;
 

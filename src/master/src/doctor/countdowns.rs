@@ -1,4 +1,7 @@
 //! Findings about timers that end in killed tasks. Those of agents are part of the findings in `contact`.
+//!
+//! A framework counts as disconnected only if it has tasks, a recent launch or a revoked
+//! credential.
 
 use master_core::ids::MachineId;
 use master_core::state::{Framework, is_terminal};

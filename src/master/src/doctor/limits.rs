@@ -1,4 +1,7 @@
 //! Frameworks that a quota limit holds back. They are still offered what the limit allows, and look idle when they decline.
+//!
+//! A limit is too low if it is below 32 MB or 0.01 CPUs, but not 0, or if the framework runs
+//! nothing and its last task exceeds the limit.
 
 use std::collections::BTreeMap;
 

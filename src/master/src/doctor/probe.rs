@@ -1,4 +1,6 @@
 //! Questions to other masters and to agents.
+//!
+//! They are asked without the reader's password.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,5 +1,8 @@
 //! Frameworks that want offers and launch nothing. The master cannot tell an idle scheduler from one whose tasks fit no offer,
 //! so they are named as not checked, which leaves the exit status alone.
+//!
+//! Such a framework has no labels, and runs nothing or has revived since its last launch. It is
+//! listed after a minute, for up to a day.
 
 use std::time::Duration;
 

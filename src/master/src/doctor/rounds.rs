@@ -1,4 +1,7 @@
 //! The leader's periodic examination, which feeds the history and the log. It reads snapshots, off the core's thread.
+//!
+//! The rounds cannot be turned off. A new leader's first round waits while agents keep
+//! reregistering.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

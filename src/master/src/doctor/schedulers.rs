@@ -1,4 +1,7 @@
 //! Findings about schedulers that the master refuses or has given up on.
+//!
+//! A restart of `mesos run` starts the count of subscriptions again, unless the new process
+//! displaces a connected one.
 
 use std::collections::HashMap;
 use std::time::Duration;

@@ -10,6 +10,11 @@
 //! ```
 //!
 //! The scheduler's duties: answer every offer, acknowledge every update, and reconcile after [`Event::Subscribed`].
+//!
+//! The client subscribes again after a closed stream, a lost call or five missed heartbeats. After
+//! one missed heartbeat, or if SUBSCRIBE gets no response, it asks the other listed masters for a
+//! new leader. It retries a call after a proxy's 408, 421, 425 or 429, and SUBSCRIBE honors
+//! `Retry-After`.
 
 mod client;
 mod connection;

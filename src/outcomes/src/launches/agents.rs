@@ -1,4 +1,7 @@
 //! Agents on which tasks fail, although they work elsewhere or worked before the agent restarted.
+//!
+//! The failed launches must belong to a service that has since started elsewhere, or to several
+//! different services.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

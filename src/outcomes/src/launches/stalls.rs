@@ -1,4 +1,7 @@
 //! Work that neither fails nor gets done.
+//!
+//! A job hangs after 10 minutes at the earliest, or 60 s if two hang. A task with a health check
+//! counts as a job only if it is declared as one.
 
 use super::FEWEST;
 use crate::index::Index;

@@ -1,4 +1,7 @@
 //! Services that have fewer replicas than they declare.
+//!
+//! The wait starts again when the service grows, when its count rises, and with a new leader. If
+//! ACLs hide some of the framework's tasks, the rule for undeclared services applies instead.
 
 use proto::mesos::TaskState;
 

@@ -19,6 +19,16 @@
 //! An executor answers on a new connection. Our executors and our `libmesos.so` keep the old one
 //! until the agent has replied, and answer there if the new one fails, for example because of a
 //! firewall rule or an expired certificate.
+//!
+//! If a gateway resets only the executor's end, our executors close the agent's link to tell it.
+//! From Apache's driver, the agent learns of that only with the next update. Without `checkpoint`,
+//! messages after the end of the agent's connection use temporary connections.
+//!
+//! The connection can end before a task's first acknowledgement, and the ID be launched again
+//! before the answer. The new task can then stay in TASK_STAGING if the executor has ever reported
+//! one state of a task twice in a row, as for a health check. Otherwise the agent repeats the
+//! launch, so a third-party driver that has accepted the first copy without reporting a status can
+//! run it twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

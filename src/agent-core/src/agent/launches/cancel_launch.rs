@@ -1,5 +1,11 @@
 //! The one way to end an executor run without its cooperation, and the one rule for a launch that
 //! has lost its last task.
+//!
+//! A command or Docker task's container is destroyed at once. A custom or default executor is
+//! destroyed if it is queued, is pulling an image, or holds an exclusive volume or a mapped port,
+//! unless the agent has another launch for it. Any other executor, and one from before the agent's
+//! last restart, stays until it registers or times out. A stopped download counts in
+//! `containerizer/fetcher/task_fetches_failed`.
 
 use std::sync::Arc;
 

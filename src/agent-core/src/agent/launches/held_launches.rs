@@ -1,4 +1,10 @@
 //! A launch stays pending while one of the [`crate::agent::resources::holders`] has something that it needs, and is dropped if that lasts too long.
+//!
+//! Resources stay held over a restart. An exclusive volume is also held while its executor's URIs
+//! download, and a port after a CNI set-up that a timeout of the mapping plugin or a restart has
+//! cut off, until DEL succeeds. After surviving processes or a failing CNI plugin, a resource can
+//! be released late. A hung CNI plugin's ports are forgotten at the second restart, or for a Docker
+//! task at the first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -51,6 +51,9 @@
 //! The agent cannot recognize a late launch if the broken link also delivers the answer that
 //! preceded that launch. The task then starts, and the master kills it at its first update, unless
 //! the framework has used its ID again on that agent.
+//!
+//! A partition can also delay a launch until its master is elected again. An agent that uses
+//! ZooKeeper ignores that launch, with the same exception.
 
 use std::hash::{DefaultHasher, Hasher as _};
 

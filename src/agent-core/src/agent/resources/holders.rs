@@ -2,6 +2,9 @@
 //!
 //! [`crate::agent::launches::held_launches`] and [`super::held_resources`] wait for them. Nothing of this is checkpointed: after a restart the
 //! containerizer reports the unfinished cleanups again, and every executor's container gets a new update.
+//!
+//! A DESTROY of a resource provider's held volume is dropped at once. A deletion through
+//! `CheckpointResourcesMessage` waits without a limit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -2,6 +2,9 @@
 //!
 //! What is for other machines than this one is left out. The texts of errors reach frameworks.
 //!
+//! A rule with an empty `arches` list applies to every architecture. A call that the host's
+//! libseccomp does not know is skipped later, unless that would allow a denied call.
+//!
 //! Upstream: `src/linux/seccomp/seccomp_parser.cpp`.
 
 use std::collections::BTreeMap;
