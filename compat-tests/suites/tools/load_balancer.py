@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from harness import messages, zookeeper
+from harness import http, messages, zookeeper
 from harness.batch import Batch
 from harness.cli import Mesos
 from harness.cluster import Cluster, start_master
@@ -29,6 +29,7 @@ from suites.tools.support.run_site import site  # noqa: F401
 pytestmark = [pytest.mark.needs("mesos", *Cluster.HELPERS), needs_haproxy]
 
 HOST = "shop.example.com"
+NAMESAKE = "reports } ${HOME} #"
 #: A web app as the guide asks for it, which serves for 15 s after SIGTERM.
 LINGERING = f"""exec {sys.executable} -c '
 import http.server as web, os, signal
@@ -57,9 +58,9 @@ def answers(address, host=None):
 
 
 def test_a_route_leads_to_the_named_port_of_one_roles_service_in_one_framework(site, target):
-    low, high, other = sorted(free_port(keep=True) for _ in range(3))
+    low, high, third, fourth = numbers = sorted(free_port(keep=True) for _ in range(4))
     site.start(target, agents=0)
-    site.add_agent(resources=f"cpus:2;mem:1024;ports:[{low}-{low},{high}-{high},{other}-{other}]")
+    site.add_agent(resources=f"cpus:2;mem:1024;ports:[{','.join(f'{n}-{n}' for n in numbers)}]")
 
     def start(framework, numbers, **more):
         allocation = {"allocation_info": {"role": "dev"}}
@@ -77,6 +78,7 @@ def test_a_route_leads_to_the_named_port_of_one_roles_service_in_one_framework(s
     more = route(shared, "web", "dev", host=HOST, port="http", framework="shop")
     more += route(shared, "web", "dev", host=f"admin.{HOST}", port=1, framework="shop")
     more += route(shared, "web", "prod", host=f"prod.{HOST}")
+    more += route(shared, "web", "dev", host=f"reports.{HOST}", framework=NAMESAKE)
     with LoadBalancer(site.mesos, "web", more, role="dev") as balancer:
         servers = [balancer.wait_for_servers(1, number) for number in (1, 2, 3)]
         assert servers == [{f"127.0.0.1:{port}"} for port in (high, high, low)]
@@ -86,9 +88,11 @@ def test_a_route_leads_to_the_named_port_of_one_roles_service_in_one_framework(s
         assert answers(shared, f"other.{HOST}") == "status 404"
         balancer.sees(f"HAProxy cannot connect to 127.0.0.1:{low}")
 
-        namesake = start("reports\n    bind :1", [other])
+        namesake = start(NAMESAKE, [fourth, third])
         balancer.sees("Several frameworks have this service")
         assert (balancer.servers(1), balancer.servers(2)) == (set(), servers[1])
+        # Without DiscoveryInfo, the positions are those of the task's resources.
+        assert balancer.wait_for_servers(1, 5) == {f"127.0.0.1:{fourth}"}
 
         namesake.scheduler.call("TEARDOWN")
         assert balancer.wait_for_servers(1) == servers[0]
@@ -128,12 +132,15 @@ def test_a_failed_reload_changes_nothing_and_a_killed_haproxy_is_replaced(site, 
 
 
 @pytest.mark.open_cluster("the case has accounts of its own")
-def test_a_wrong_password_ends_the_start_and_hidden_tasks_are_explained(site, target, tmp_path):
+def test_a_wrong_password_ends_the_start_and_hidden_tasks_are_explained(
+    site, target, tmp_path, monkeypatch
+):
+    monkeypatch.setattr(http, "CREDENTIALS", "proxy:right")
     accounts = [{"principal": name, "secret": "right"} for name in ("proxy", "guest")]
     (tmp_path / "accounts").write_text(json.dumps({"credentials": accounts}))
     hidden = [{"principals": {"values": ["guest"]}, "users": {"type": "NONE"}}]
     flags = {
-        "http_credentials": tmp_path / "accounts",
+        "credentials": tmp_path / "accounts",
         "authenticate_http_readwrite": "true",
         "acls": json.dumps({"view_tasks": hidden}),
     }
@@ -203,6 +210,7 @@ def test_the_only_replica_is_served_while_its_agent_is_down(site, target):
 
 
 @long
+@pytest.mark.timed
 @pytest.mark.skipif(bool(zookeeper.missing()), reason=str(zookeeper.missing()))
 def test_the_proxy_leaves_a_frozen_leader_for_its_successor(daemons, target, tmp_path):
     url = daemons(zookeeper.ZooKeeper().start()).url()
@@ -210,8 +218,8 @@ def test_the_proxy_leaves_a_frozen_leader_for_its_successor(daemons, target, tmp
 
     with LoadBalancer(Mesos(tmp_path, url), "web") as balancer:
         balancer.sees(f"Following the master at {first.address}")
-        second = daemons(start_master(target, zk=url, registry="in_memory"))
         first.signal(signal.SIGSTOP)
+        second = daemons(start_master(target, zk=url, registry="in_memory"))
         log = balancer.sees(f"Following the master at {second.address}")
         assert "The servers stay" not in log, "it has waited for a timeout"
         first.kill()

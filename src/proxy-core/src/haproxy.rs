@@ -68,8 +68,15 @@ fn address_text(address: SocketAddr) -> String {
 
 /// `routes` are one route for TCP, or any number for HTTP.
 fn write_frontend(text: &mut String, address: SocketAddr, routes: &[(usize, &Route)]) {
+    // Linux sets this option by itself, and the next process inherits only a socket whose options
+    // are those in its configuration.
+    let is_v6_only = address.is_ipv6() && !address.ip().is_unspecified();
+    let option = if is_v6_only { " v6only" } else { "" };
     let address = address_text(address);
-    let _ = writeln!(text, "frontend listen_{address}\n    bind {address}");
+    let _ = writeln!(
+        text,
+        "frontend listen_{address}\n    bind {address}{option}"
+    );
 
     if let [(index, Route { host: None, .. })] = routes {
         let backend = backend(*index);

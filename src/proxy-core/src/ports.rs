@@ -1,5 +1,6 @@
 //! The ports of its agent that a task holds, in the order in which its owner wrote them.
 
+use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
 use crate::events::{self, Number};
@@ -12,6 +13,7 @@ pub(crate) struct Ports {
     declared: Vec<Declared>,
 }
 
+#[derive(Default)]
 struct Declared {
     number: u64,
     /// Its name, and the container's port in the form `80/tcp`.
@@ -23,38 +25,9 @@ impl Ports {
     pub fn of(task: &events::Task) -> Self {
         let resources = task.resources.iter().filter(|one| one.name == "ports");
         let ranges = resources.flat_map(|one| &one.ranges.range);
-        let mut ports = Self {
+        Self {
             held: ranges.filter_map(valid_part).collect(),
-            declared: Vec::new(),
-        };
-
-        for port in &task.discovery.ports.ports {
-            ports.declare(port.number, port.name.clone(), port.protocol.as_deref());
-        }
-
-        let networks = task.container.network_infos.iter();
-        let networks = networks.chain([&task.container.docker]);
-        for mapping in networks.flat_map(|network| &network.port_mappings) {
-            let protocol = mapping.protocol.as_deref().unwrap_or("tcp").to_lowercase();
-            let name = format!("{}/{protocol}", mapping.container_port.0);
-            ports.declare(mapping.host_port, Some(name), Some(&protocol));
-        }
-        ports
-    }
-
-    /// Marathon lists a port once for each protocol, and it still has one position.
-    fn declare(&mut self, Number(number): Number, name: Option<String>, protocol: Option<&str>) {
-        let has_tcp = !protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("udp"));
-        match self.declared.iter_mut().find(|one| one.number == number) {
-            Some(known) => {
-                known.has_tcp |= has_tcp;
-                known.names.extend(name);
-            }
-            None => self.declared.push(Declared {
-                number,
-                names: Vec::from_iter(name),
-                has_tcp,
-            }),
+            declared: declared(task),
         }
     }
 
@@ -90,6 +63,36 @@ impl Ports {
         let held = self.held.iter().cloned().flatten();
         held.filter(move |port| !is_declared(*port))
     }
+}
+
+/// Marathon lists a port once for each protocol, and it still has one position.
+fn declared(task: &events::Task) -> Vec<Declared> {
+    let (mut ports, mut positions) = (Vec::new(), HashMap::new());
+    let mut declare = |Number(number), name: Option<String>, protocol: Option<&str>| {
+        let position = *positions.entry(number).or_insert_with(|| {
+            ports.push(Declared {
+                number,
+                ..Declared::default()
+            });
+            ports.len() - 1
+        });
+        let is_udp = protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("udp"));
+        ports[position].has_tcp |= !is_udp;
+        ports[position].names.extend(name);
+    };
+
+    for port in &task.discovery.ports.ports {
+        declare(port.number, port.name.clone(), port.protocol.as_deref());
+    }
+
+    let networks = task.container.network_infos.iter();
+    let networks = networks.chain([&task.container.docker]);
+    for mapping in networks.flat_map(|network| &network.port_mappings) {
+        let protocol = mapping.protocol.as_deref().unwrap_or("tcp").to_lowercase();
+        let name = format!("{}/{protocol}", mapping.container_port.0);
+        declare(mapping.host_port, Some(name), Some(&protocol));
+    }
+    ports
 }
 
 /// An agent can declare ranges beyond the last port.

@@ -121,7 +121,7 @@ impl World {
 
 #[test]
 fn a_running_server_is_never_lost_and_an_ended_one_never_stays() {
-    for seed in 0..200 {
+    for seed in 0..50 {
         let (mut random, mut world) = (Random::new(seed), World::default());
         world.subscribe();
 

@@ -15,10 +15,9 @@ fn file(routes: &[&str]) -> String {
 #[test]
 fn a_mistake_is_named_with_its_line() {
     let http = "listen = 80\nhost = 'a.example.com'";
-    let cases: [(&[&str], &str); 12] = [
+    let cases: [(&[&str], &str); 11] = [
         (&[], "line 1: the file has no [[route]]"),
         (&["listen = 80\nhosts = 'a'"], "line 3: unknown key `hosts`"),
-        (&["listen = 80\n[[routes]]"], "line 3: unknown key `routes`"),
         (&[""], "line 1: missing key `listen`"),
         (&["listen = 0"], "line 2: 'listen' must be"),
         (&["listen = 65536"], "line 2: 'listen' must be"),
@@ -33,6 +32,9 @@ fn a_mistake_is_named_with_its_line() {
         let mistake = parse(&file(routes)).unwrap_err().to_string();
         assert!(mistake.starts_with(start), "{mistake}");
     }
+
+    let mistake = parse("[[routes]]").unwrap_err().to_string();
+    assert!(mistake.starts_with("line 1: unknown key `routes`"));
 }
 
 #[test]
@@ -45,7 +47,7 @@ fn routes_share_a_port_by_host_or_by_address() {
     ]);
     let text = configuration(&parse(&text).unwrap().routes, &vec![Servers::new(); 4]);
     let binds = text.lines().filter_map(|one| one.strip_prefix("    bind "));
-    let expected = ["0.0.0.0:80", "10.0.0.1:81", "::1:81"];
+    let expected = ["0.0.0.0:80", "10.0.0.1:81", "::1:81 v6only"];
     assert_eq!(Vec::from_iter(binds), expected);
 }
 
