@@ -1,5 +1,6 @@
 //! The ports of its agent that a task holds, in the order in which its owner wrote them.
 
+use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
 use crate::events::{self, Number};
@@ -8,10 +9,11 @@ use crate::routes::PortChoice;
 pub(crate) struct Ports {
     /// From the task's resources.
     held: Vec<RangeInclusive<u16>>,
-    /// From a label of `mesos run`, its `DiscoveryInfo`, and then from its container's port mappings.
+    /// From its `DiscoveryInfo`, and then from its container's port mappings.
     declared: Vec<Declared>,
 }
 
+#[derive(Default)]
 struct Declared {
     number: u64,
     /// Its name, and the container's port in the form `80/tcp`.
@@ -23,46 +25,9 @@ impl Ports {
     pub fn of(task: &events::Task) -> Self {
         let resources = task.resources.iter().filter(|one| one.name == "ports");
         let ranges = resources.flat_map(|one| &one.ranges.range);
-        let mut ports = Self {
+        Self {
             held: ranges.filter_map(valid_part).collect(),
-            declared: Vec::new(),
-        };
-
-        let labels = task.labels.labels.iter();
-        let order = labels.filter(|label| label.key == outcomes::service::PORT_ORDER_LABEL);
-        for text in order.flat_map(|label| label.value.split(',')) {
-            if let Ok(number) = text.parse() {
-                ports.declare(Number(number), None, None);
-            }
-        }
-
-        for port in &task.discovery.ports.ports {
-            ports.declare(port.number, port.name.clone(), port.protocol.as_deref());
-        }
-
-        let networks = task.container.network_infos.iter();
-        let networks = networks.chain([&task.container.docker]);
-        for mapping in networks.flat_map(|network| &network.port_mappings) {
-            let protocol = mapping.protocol.as_deref().unwrap_or("tcp").to_lowercase();
-            let name = format!("{}/{protocol}", mapping.container_port.0);
-            ports.declare(mapping.host_port, Some(name), Some(&protocol));
-        }
-        ports
-    }
-
-    /// Marathon lists a port once for each protocol, and it still has one position.
-    fn declare(&mut self, Number(number): Number, name: Option<String>, protocol: Option<&str>) {
-        let has_tcp = !protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("udp"));
-        match self.declared.iter_mut().find(|one| one.number == number) {
-            Some(known) => {
-                known.has_tcp |= has_tcp;
-                known.names.extend(name);
-            }
-            None => self.declared.push(Declared {
-                number,
-                names: Vec::from_iter(name),
-                has_tcp,
-            }),
+            declared: declared(task),
         }
     }
 
@@ -98,6 +63,43 @@ impl Ports {
         let held = self.held.iter().cloned().flatten();
         held.filter(move |port| !is_declared(*port))
     }
+}
+
+/// Marathon lists a port once for each protocol, and it still has one position.
+fn declared(task: &events::Task) -> Vec<Declared> {
+    let (mut ports, mut positions) = (Vec::new(), HashMap::new());
+    let mut declare = |Number(number), name: Option<String>, protocol: Option<&str>| {
+        let position = *positions.entry(number).or_insert_with(|| {
+            ports.push(Declared {
+                number,
+                ..Declared::default()
+            });
+            ports.len() - 1
+        });
+        let is_udp = protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("udp"));
+        ports[position].has_tcp |= !is_udp;
+        ports[position].names.extend(name);
+    };
+
+    let labels = task.labels.labels.iter();
+    let order = labels.filter(|label| label.key == outcomes::service::PORT_ORDER_LABEL);
+    let numbers = order.flat_map(|label| label.value.split(','));
+    for number in numbers.filter_map(|text| text.parse().ok()) {
+        declare(Number(number), None, None);
+    }
+
+    for port in &task.discovery.ports.ports {
+        declare(port.number, port.name.clone(), port.protocol.as_deref());
+    }
+
+    let networks = task.container.network_infos.iter();
+    let networks = networks.chain([&task.container.docker]);
+    for mapping in networks.flat_map(|network| &network.port_mappings) {
+        let protocol = mapping.protocol.as_deref().unwrap_or("tcp").to_lowercase();
+        let name = format!("{}/{protocol}", mapping.container_port.0);
+        declare(mapping.host_port, Some(name), Some(&protocol));
+    }
+    ports
 }
 
 /// An agent can declare ranges beyond the last port.
