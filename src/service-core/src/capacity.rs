@@ -90,7 +90,8 @@ impl ListedAgents {
     /// Also of the agents that take no task, because their replicas still occupy a site.
     pub fn sites(&self) -> Sites {
         let agents = self.slaves.iter();
-        let sites = agents.map(|one| (one.id.clone(), Site::listed(&one.hostname, &one.attributes)));
+        let sites =
+            agents.map(|one| (one.id.clone(), Site::listed(&one.hostname, &one.attributes)));
         sites.collect()
     }
 }

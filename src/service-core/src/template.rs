@@ -18,9 +18,7 @@ use proto::offered::take_scalars;
 use self::allocation::Mapping;
 pub use self::allocation::ports_of;
 use crate::capacity::SCALARS;
-use crate::definition::{
-    self, CheckedPort, Containerizer, Definition, task_labels, uris, version,
-};
+use crate::definition::{self, CheckedPort, Containerizer, Definition, task_labels, uris, version};
 use crate::pulls::ImageSource;
 
 const FIRST_CHECK_SECONDS: f64 = 1.0;

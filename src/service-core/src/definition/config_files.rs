@@ -75,7 +75,9 @@ fn parse_path(text: &str) -> Result<String, &'static str> {
         return (path != "/").then_some(path).ok_or("PATH must name a file");
     }
 
-    let is_ours = [".config-file-", ".volume-"].iter().any(|prefix| text.starts_with(prefix));
+    let is_ours = [".config-file-", ".volume-"]
+        .iter()
+        .any(|prefix| text.starts_with(prefix));
     if is_ours || SANDBOX_ENTRIES.contains(&text) {
         return Err("the sandbox needs that name for itself");
     }

@@ -85,10 +85,12 @@ impl DockerOption {
             _ => return None,
         };
         // `device` can have permissions in place of its second path.
-        let path = path.map(|path| match self.name == "device" && !path.starts_with('/') {
-            true => self.value.split(':').next().unwrap_or(path),
-            false => path,
-        });
+        let path = path.map(
+            |path| match self.name == "device" && !path.starts_with('/') {
+                true => self.value.split(':').next().unwrap_or(path),
+                false => path,
+            },
+        );
         let path = path.and_then(|path| normalized(path).ok());
         Some(path.map_or(Target::Unknown, Target::Path))
     }
@@ -102,7 +104,9 @@ fn mount_target(value: &str) -> Option<&str> {
     let mut fields = value.rsplit(',').filter_map(|field| field.split_once('='));
     let is_target = |key: &str| {
         let names = ["target", "dst", "destination"];
-        names.iter().any(|name| key.trim().eq_ignore_ascii_case(name))
+        names
+            .iter()
+            .any(|name| key.trim().eq_ignore_ascii_case(name))
     };
     fields.find(|(key, _)| is_target(key)).map(|(_, path)| path)
 }

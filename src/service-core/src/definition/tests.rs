@@ -60,7 +60,10 @@ fn options_that_would_be_ignored_or_misread_are_refused() {
         (&format!("{mounted} volume=x://a/"), "overlap"),
         (&format!("{mounted} mount=type=tmpfs,DST=/a"), "overlap"),
         (&format!("{mounted} volumes-from=other"), "overlap"),
-        (&format!("{docker} -v /h:a --docker-option tmpfs=/mnt"), "overlap"),
+        (
+            &format!("{docker} -v /h:a --docker-option tmpfs=/mnt"),
+            "overlap",
+        ),
         ("--image shop --pull --no-pull", "cannot be combined"),
         ("--extra-port any", "needs --port"),
         ("--port 81 --extra-port 81", "used twice"),
@@ -182,11 +185,15 @@ fn only_the_places_and_the_text_of_files_decide_the_version() {
 #[test]
 fn a_file_or_docker_option_with_any_extra_character_is_refused_or_keeps_its_form() {
     for text in ["a/b:/etc/c", "a:b", "mount=src=a,dst=/b", "volume=/a:/b:ro"] {
-        for (at, letter) in (0..=text.len()).flat_map(|at| ('\0'..='\u{200}').map(move |c| (at, c))) {
+        for (at, letter) in (0..=text.len()).flat_map(|at| ('\0'..='\u{200}').map(move |c| (at, c)))
+        {
             let text = format!("{}{letter}{}", &text[..at], &text[at..]);
             if let Ok(file) = ConfigFile::parse(&text) {
                 let name = file.sandbox_name(0);
-                assert!(!name.contains('/') && !name.trim_matches('.').is_empty(), "{text}");
+                assert!(
+                    !name.contains('/') && !name.trim_matches('.').is_empty(),
+                    "{text}"
+                );
             }
             if let Ok(option) = DockerOption::parse(&text) {
                 option.target();

@@ -6,8 +6,8 @@ use std::path::Path;
 use serde_json::json;
 use stout::names::counted;
 
-use super::keys::{HEALTH_CHECKS, KEYS};
 use super::docker_options::Target;
+use super::keys::{HEALTH_CHECKS, KEYS};
 use super::{Containerizer, Definition, HealthCheck, Invalid, Protocol, Spelling, uris};
 
 /// The Mesos containerizer passes the command and all variables to its helper as one argument, in
@@ -191,8 +191,14 @@ fn checked_port(definition: &Definition, spelling: Spelling) -> Result<(), Strin
         return Ok(());
     }
 
-    let [tcp, http, checked, port, publish] =
-        ["health-tcp", "health-http", "health-port", "port", "publish"].map(|key| spelling.of(key));
+    let [tcp, http, checked, port, publish] = [
+        "health-tcp",
+        "health-http",
+        "health-port",
+        "port",
+        "publish",
+    ]
+    .map(|key| spelling.of(key));
     Err(match definition.health_port {
         Some(name) => format!("{checked} names {name}, which is no TCP port of the task"),
         None => format!("{tcp} and {http} need {port}, or {publish} with a TCP port"),

@@ -104,7 +104,8 @@ impl Scheduler {
         let wants_offers = self.launchable() > 0;
         // An offer that was too small for one version may fit another, and REVIVE brings it back.
         let version = self.next_template().version.clone();
-        let seeks_other = wants_offers && (self.take_freed_site() || version != self.sought_version);
+        let seeks_other =
+            wants_offers && (self.take_freed_site() || version != self.sought_version);
         if wants_offers != self.wants_offers || seeks_other {
             self.sought_version = version;
             self.wants_offers = wants_offers;
@@ -135,7 +136,8 @@ impl Scheduler {
             Goal::Replicas(_) if self.is_pinned() => self.vacant_hosts().len(),
             Goal::Replicas(wanted) => {
                 let present = self.live().count() + self.old_ones_to_await() - self.duplicates();
-                self.extra_replicas(wanted).max(wanted.saturating_sub(present))
+                self.extra_replicas(wanted)
+                    .max(wanted.saturating_sub(present))
             }
             Goal::Stop => 0,
         }

@@ -69,7 +69,9 @@ impl Scheduler {
         }
         let mut taken = Site::default();
         let current = self.live().filter(|task| !self.is_old(&task.id));
-        current.filter(|task| !taken.take(&self.site_of(task))).count()
+        current
+            .filter(|task| !taken.take(&self.site_of(task)))
+            .count()
     }
 
     /// Declines the offers from occupied sites.

@@ -34,7 +34,12 @@ pub fn info(
     for (position, file) in files.filter(|(_, file)| !file.is_in_sandbox()) {
         let name = file.sandbox_name(position);
         let source = (name.clone(), in_sandbox(name));
-        let volume = mounted(source, &file.path, volume::Mode::Ro, definition.containerizer);
+        let volume = mounted(
+            source,
+            &file.path,
+            volume::Mode::Ro,
+            definition.containerizer,
+        );
         info.volumes.push(volume);
     }
 
@@ -109,9 +114,14 @@ fn parameters(definition: &Definition) -> Vec<Parameter> {
         // Docker ignores the framework's user, and would pass the program to the entrypoint.
         ("user", definition.docker_user()),
         ("entrypoint", definition.program()),
-        (stout::mesos_run::SECRETS_GUARD, has_secrets.then_some("true")),
+        (
+            stout::mesos_run::SECRETS_GUARD,
+            has_secrets.then_some("true"),
+        ),
     ];
-    let own = own.into_iter().filter_map(|(key, value)| Some((key, value?)));
+    let own = own
+        .into_iter()
+        .filter_map(|(key, value)| Some((key, value?)));
     let passed = definition.docker_option.iter();
     let all = own.chain(passed.map(|option| (&*option.name, &*option.value)));
     let parameters = all.map(|(key, value)| Parameter {

@@ -248,7 +248,10 @@ impl Job<'_> {
             matches!(subject, Some("Command" | "Container"))
         });
         if !is_plain_exit || status.state() != TaskState::TaskFailed {
-            note(&format!("Error: {}", messages::end(status, self.definition)));
+            note(&format!(
+                "Error: {}",
+                messages::end(status, self.definition)
+            ));
             if status.reason() == Reason::ExecutorTerminated
                 && status.state() == TaskState::TaskFailed
             {

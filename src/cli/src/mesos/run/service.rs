@@ -162,7 +162,8 @@ impl<'a> Service<'a> {
             "{verb} service {} with {replicas}",
             definition.name
         ));
-        if inherited > 0 && definition.has_latest_image() && !definition.pull && !definition.no_pull {
+        if inherited > 0 && definition.has_latest_image() && !definition.pull && !definition.no_pull
+        {
             log.line("New replicas use the agents' stored image. For a new build, use a new tag");
         }
     }

@@ -90,7 +90,11 @@ fn an_update_runs_no_more_extra_replicas_than_its_surge() {
             world.run(1);
             assert!(counts.contains(&total(&world)), "surge {surge}");
         }
-        assert_eq!((world.count("v2"), world.launches), (6, 12), "surge {surge}");
+        assert_eq!(
+            (world.count("v2"), world.launches),
+            (6, 12),
+            "surge {surge}"
+        );
     }
 }
 

@@ -84,8 +84,11 @@ impl World {
     fn sites(&self) -> Sites {
         let registered = (0..self.links.len())
             .filter(|agent| matches!(self.links[*agent], Link::Connected | Link::Disconnected));
-        let site = |agent: usize| Site::new(&agent.to_string(), [("rack", rack(agent))].into_iter());
-        registered.map(|agent| (agent.to_string(), site(agent))).collect()
+        let site =
+            |agent: usize| Site::new(&agent.to_string(), [("rack", rack(agent))].into_iter());
+        registered
+            .map(|agent| (agent.to_string(), site(agent)))
+            .collect()
     }
 
     fn room(&self, agent: usize) -> Capacity {

@@ -63,7 +63,11 @@ fn parameters(docker: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
         draft.lose_unread(&parameter);
 
         let option = format!("{name}={value}");
-        match (name.as_str(), value.split_once('='), DockerOption::parse(&option)) {
+        match (
+            name.as_str(),
+            value.split_once('='),
+            DockerOption::parse(&option),
+        ) {
             (_, _, Ok(parsed)) if parsed.name == name => options.push(option),
             ("env", Some((name, value)), _) => drop(draft.env.insert(name.into(), value.into())),
             ("user", ..) if draft.get("user").is_some_and(|user| *user == value) => {
@@ -74,7 +78,9 @@ fn parameters(docker: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
                 "give 'user' this account, which the agents must have too, and remove 'image-user'",
             ),
             (_, _, parsed) => {
-                let reason = parsed.err().unwrap_or_else(|| "its key is invalid".to_owned());
+                let reason = parsed
+                    .err()
+                    .unwrap_or_else(|| "its key is invalid".to_owned());
                 // It would run another program, or expose its ports on another network.
                 match ["entrypoint", "net", "network"].contains(&name.as_str()) {
                     true => draft.withhold(&parameter.path, reason),

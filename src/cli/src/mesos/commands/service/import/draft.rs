@@ -127,7 +127,9 @@ impl Draft {
 
 fn commented(text: &str) -> String {
     let lines = text.lines().map(|line| format!("# {line}"));
-    lines.map(|line| line.trim_end().to_owned() + "\n").collect()
+    lines
+        .map(|line| line.trim_end().to_owned() + "\n")
+        .collect()
 }
 
 pub fn loss_comment(loss: impl AsRef<str>) -> String {

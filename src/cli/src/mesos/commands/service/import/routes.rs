@@ -28,7 +28,12 @@ pub fn convert(service: &str, draft: &mut Draft) -> String {
     let mut warnings = Vec::new();
     for (position, port) in draft.ports.iter().enumerate() {
         let own = format!("{PREFIX}{}_", port.index);
-        let label = |name: &str| draft.labels.get(&format!("{own}{name}")).map(|text| text.trim());
+        let label = |name: &str| {
+            draft
+                .labels
+                .get(&format!("{own}{name}"))
+                .map(|text| text.trim())
+        };
         let mut settings = draft.labels.keys().filter_map(|key| key.strip_prefix(&own));
         if settings.any(|name| RESTRICTIONS.iter().any(|word| name.contains(word))) {
             warnings.push(format!("no route is proposed for port {}", port.index));

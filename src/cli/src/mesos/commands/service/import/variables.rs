@@ -74,7 +74,9 @@ fn labels(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
     }
 
     if draft.labels.keys().any(|key| key.starts_with("traefik.")) {
-        draft.warn("Traefik reads the labels traefik.* from Marathon, and will not find this service");
+        draft.warn(
+            "Traefik reads the labels traefik.* from Marathon, and will not find this service",
+        );
     }
     Ok(())
 }
