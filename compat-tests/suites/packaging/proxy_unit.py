@@ -51,8 +51,8 @@ def test_a_reload_opens_a_low_port_and_fails_for_a_mistake():
             return machine.run(request).split()[1:2]
 
         install_package(machine)
-        machine.write({"/root/routes.toml": routes, "/root/config.toml": settings})
-        machine.run(f"cd /root\n{step(GUIDE, 'install').script}")
+        machine.write({"/srv/routes.toml": routes, "/srv/config.toml": settings})
+        machine.run(f"cd /srv\n{step(GUIDE, 'install').script}")
         eventually(lambda: status(8080) == ["503"], 120, interval=1)
         pid = machine.run("systemctl show --property=MainPID --value mesos-proxy").strip()
         assert machine.run(f"stat -c %U /proc/{pid}").strip() == "mesos-proxy"

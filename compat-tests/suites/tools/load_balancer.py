@@ -12,7 +12,7 @@ import pytest
 from harness import http, messages, zookeeper
 from harness.batch import Batch
 from harness.cli import Mesos
-from harness.cluster import Cluster, start_master
+from harness.cluster import Cluster
 from harness.long import long
 from harness.ports import free_port
 from harness.waiting import eventually
@@ -132,17 +132,26 @@ def test_a_failed_reload_changes_nothing_and_a_killed_haproxy_is_replaced(site, 
 
 
 @pytest.mark.open_cluster("the case has accounts of its own")
-def test_a_wrong_password_ends_the_start_and_hidden_tasks_are_explained(
-    site, target, tmp_path, monkeypatch
-):
+def test_the_proxy_needs_only_a_password_and_the_views_of_frameworks_and_tasks(site, target, tmp_path, monkeypatch):
     monkeypatch.setattr(http, "CREDENTIALS", "proxy:right")
     accounts = [{"principal": name, "secret": "right"} for name in ("proxy", "guest")]
     (tmp_path / "accounts").write_text(json.dumps({"credentials": accounts}))
-    hidden = [{"principals": {"values": ["guest"]}, "users": {"type": "NONE"}}]
+
+    def denied(principal, objects):
+        return [{"principals": {"values": [principal]}, objects: {"type": "NONE"}}]
+
+    acls = {
+        "view_tasks": denied("guest", "users"),
+        # The guide says that the proxy needs none of these.
+        "view_roles": denied("proxy", "roles"),
+        "view_executors": denied("proxy", "users"),
+        "view_flags": denied("proxy", "flags"),
+        "get_endpoints": denied("proxy", "paths"),
+    }
     flags = {
         "credentials": tmp_path / "accounts",
         "authenticate_http_readwrite": "true",
-        "acls": json.dumps({"view_tasks": hidden}),
+        "acls": json.dumps(acls),
     }
     site.start(target, agents=0, **flags)
     site.add_agent(resources=ports())
@@ -157,6 +166,11 @@ def test_a_wrong_password_ends_the_start_and_hidden_tasks_are_explained(
 
     with LoadBalancer(as_user("proxy", "right"), "web") as balancer:
         balancer.wait_for_servers(1)
+
+        # An agent's restart must not cut off the only replica.
+        site.nodes["node1"].stop_agent()
+        balancer.sees("on a disconnected agent")
+        assert answers(balancer.address) == "status 200"
     with LoadBalancer(as_user("guest", "right"), "web") as balancer:
         assert "view_tasks" in balancer.sees("0 servers")
     with LoadBalancer(as_user("stranger", "wrong"), "web") as balancer:
@@ -197,29 +211,17 @@ def test_the_servers_stay_while_the_master_is_down_or_waits_for_agents(site, tar
 
 
 @long
-def test_the_only_replica_is_served_while_its_agent_is_down(site, target):
-    site.start(target, agents=0)
-    site.add_agent(resources=ports())
-    serve(site, replicas=1)
-
-    with LoadBalancer(site.mesos, "web") as balancer:
-        balancer.wait_for_servers(1)
-        site.nodes["node1"].stop_agent()
-        balancer.sees("on a disconnected agent")
-        assert answers(balancer.address) == "status 200"
-
-
-@long
 @pytest.mark.timed
 @pytest.mark.skipif(bool(zookeeper.missing()), reason=str(zookeeper.missing()))
 def test_the_proxy_leaves_a_frozen_leader_for_its_successor(daemons, target, tmp_path):
     url = daemons(zookeeper.ZooKeeper().start()).url()
-    first = daemons(start_master(target, zk=url, registry="in_memory"))
+    first, second = (daemons(zookeeper.MASTERS[target](url)) for _ in range(2))
+    first.start().wait_leads()
+    second.start()
 
     with LoadBalancer(Mesos(tmp_path, url), "web") as balancer:
         balancer.sees(f"Following the master at {first.address}")
         first.signal(signal.SIGSTOP)
-        second = daemons(start_master(target, zk=url, registry="in_memory"))
         log = balancer.sees(f"Following the master at {second.address}")
         assert "The servers stay" not in log, "it has waited for a timeout"
         first.kill()

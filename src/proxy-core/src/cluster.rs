@@ -69,6 +69,15 @@ impl Cluster {
         self.is_snapshot_due
     }
 
+    pub fn has_carried_over_tasks(&self) -> bool {
+        self.replicas.values().any(|one| one.is_carried_over)
+    }
+
+    /// For agents that an operator has marked gone. Apache Mesos keeps listing them as recovering.
+    pub fn forget_agents(&mut self, ids: &HashSet<String>) {
+        self.replicas.retain(|_, one| !ids.contains(&one.agent_id));
+    }
+
     pub fn apply(&mut self, event: Event) {
         if let Some(subscribed) = event.subscribed {
             self.replace(&subscribed.get_state);

@@ -18,6 +18,7 @@ mod report;
 
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::time::Duration;
 
 use proxy_core::Cluster;
@@ -112,17 +113,25 @@ pub async fn run(arguments: &Arguments, options: &Options) -> Result<(), Failure
 impl Proxy {
     /// Fails if HAProxy cannot be given the servers. Its old ones could lead to others' tasks.
     async fn serve(&mut self, file: &Path, mut reloads: Reloads) -> Result<Infallible, Failure> {
+        loop {
+            self.update_until(reloads.wait()).await?;
+
+            let result = self.reload(file).await;
+            let result = result.map_err(|failure| failure.and("The previous routes stay"));
+            reloads.take().answer(result).await;
+        }
+    }
+
+    /// `end` stays alive between updates. A wait for a reload would lose its client otherwise.
+    async fn update_until(&mut self, end: impl Future<Output = ()>) -> Result<(), Failure> {
+        let mut end = pin!(end);
         let mut checks = interval(CHECK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let is_check = tokio::select! {
                 _ = self.cluster.changed() => false,
                 _ = checks.tick() => true,
-                () = reloads.wait() => {
-                    let kept = |failure: Failure| failure.and("The previous routes stay");
-                    reloads.take().answer(self.reload(file).await.map_err(kept)).await;
-                    true
-                }
+                () = &mut end => return Ok(()),
             };
 
             if let Some(selections) = self.select(&self.setup)

@@ -67,7 +67,7 @@ pub enum Command {
         #[arg(long, value_name = "DURATION", require_equals = true, value_parser = time::duration)]
         wait: Option<Option<Duration>>,
     },
-    /// Make 'mesos run --file' or 'mesos proxy' on this machine apply its files, and report the result
+    /// Make 'mesos run --file' or 'mesos proxy' here apply its files, and report the result
     #[command(after_help = "Example: mesos service reload")]
     Reload {
         /// The --control of that process

@@ -2,6 +2,7 @@
 //! cluster stays as it was.
 
 use std::cell::RefCell;
+use std::collections::HashSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -129,6 +130,17 @@ impl Follower<'_> {
     /// Returns when a new subscription is needed. A failure does not end the stream, whose events
     /// matter more.
     async fn poll_agents(&mut self, master: &Server) {
+        // Only once for each subscription, because Apache Mesos has them only in its registry.
+        if self.cluster.borrow().has_carried_over_tasks() {
+            match read_gone_agents(master).await {
+                Ok(ids) => (self.cluster).send_modify(|cluster| cluster.forget_agents(&ids)),
+                Err(failure) => {
+                    let failure = failure.and("The servers of gone agents may stay");
+                    self.agents_warning.log(&failure);
+                }
+            }
+        }
+
         while !self.cluster.borrow().needs_snapshot() {
             sleep(POLL_INTERVAL).await;
             match read_agents(master).await {
@@ -201,6 +213,12 @@ async fn read_agents(master: &Server) -> Result<Vec<proxy_core::Agent>, Failure>
         pid: agent.pid,
     };
     Ok(agents.into_iter().map(convert).collect())
+}
+
+async fn read_gone_agents(master: &Server) -> Result<HashSet<String>, Failure> {
+    let removed = master.removed_agents().await?.into_iter();
+    let gone = removed.filter(|agent| agent.state == model::AgentState::Gone);
+    Ok(gone.map(|agent| agent.id).collect())
 }
 
 impl Warning {
