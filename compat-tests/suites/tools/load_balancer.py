@@ -132,7 +132,7 @@ def test_a_failed_reload_changes_nothing_and_a_killed_haproxy_is_replaced(site, 
 
 
 @pytest.mark.open_cluster("the case has accounts of its own")
-def test_the_proxy_needs_only_a_password_and_the_views_of_frameworks_and_tasks(site, target, tmp_path, monkeypatch):
+def test_the_proxy_needs_only_a_password_and_two_acls(site, target, tmp_path, monkeypatch):
     monkeypatch.setattr(http, "CREDENTIALS", "proxy:right")
     accounts = [{"principal": name, "secret": "right"} for name in ("proxy", "guest")]
     (tmp_path / "accounts").write_text(json.dumps({"credentials": accounts}))
