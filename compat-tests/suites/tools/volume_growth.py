@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from harness import http
+from harness import http, privileges, small_disks
 from harness.cli import Mesos
 from harness.cluster import Cluster
 from harness.long import long
@@ -147,7 +147,7 @@ def test_a_volume_grows_within_its_static_reservation(start):
 
 
 def own_disk(directory, kind):
-    directory.mkdir()
+    directory.mkdir(exist_ok=True)
     return {"type": kind, kind.lower(): {"root": str(directory)}}
 
 
@@ -167,12 +167,14 @@ def test_a_volume_on_a_path_disk_grows_only_from_that_disk(start, tmp_path):
     assert rows.read_text() == "kept"
 
 
+@privileges.needs(privileges.MOUNTS)
 def test_a_volume_on_a_mount_disk_cannot_grow(start, tmp_path):
-    whole = disk(10, STATIC, source=own_disk(tmp_path / "disk", "MOUNT"))
-    site = start(resources=json.dumps([disk(1000), whole]))
-    site.create_by_hand(whole)
-    assert "whole MOUNT disk" in site.mesos(GROW, status=1)
-    assert site.reserved() == [("10", "pg")]
+    with small_disks.mounted(tmp_path / "disk", "-t", "tmpfs", "-o", "size=16m", "none") as root:
+        whole = disk(10, STATIC, source=own_disk(root, "MOUNT"))
+        site = start(resources=json.dumps([disk(1000), whole]))
+        site.create_by_hand(whole)
+        assert "whole MOUNT disk" in site.mesos(GROW, status=1)
+        assert site.reserved() == [("10", "pg")]
 
 
 def test_a_growth_fails_if_its_agent_restarts_before_it_reads_the_request(start):
@@ -212,8 +214,8 @@ def test_a_service_that_outgrew_its_volume_runs_again_with_the_same_version(star
         site.rows.with_name("table").write_bytes(b"x" * (15 << 20))
         sees("exceeds quota")
 
-    with site.mesos.running(f"{service} 0", *command) as (_, sees):
-        sees("0/0")
+    with site.mesos.running(f"{service} 0", *command):
+        eventually(lambda: site.mesos.json("service show db")["wanted"] == 0, 60)
         site.mesos("service show db --wait")
         site.mesos(GROW)
 

@@ -48,7 +48,7 @@ impl Found {
         let volume = listed.iter().find(|one| one.is_volume(id, &wanted.role))?;
         let plain = volume.resource.strip_persistent_volume();
         let is_spare = |one: &&Reserved| {
-            one.name == plain.name().to_string()
+            one.resource.name() == plain.name()
                 && one.resource.reservations() == plain.reservations()
                 && one.resource.disk() == plain.disk()
         };
@@ -69,9 +69,11 @@ impl Found {
     /// Says why the volume cannot grow to `size`, before anything is reserved for it.
     fn obstacle(&self, size: f64) -> Option<String> {
         let (current, resource) = (self.size(), &self.volume.resource);
-        let cause = if size < current {
+        if size < current {
             return Some(format!("it has {current} MB, and --size is the new total"));
-        } else if resource.is_disk(source::Type::Mount) {
+        }
+
+        let cause = if resource.is_disk(source::Type::Mount) {
             "it has a whole MOUNT disk. Copy its files into a larger volume"
         } else if resource.provider_id().is_some() {
             "it belongs to a resource provider. Copy its files into a larger volume"
@@ -262,7 +264,9 @@ impl Growth<'_> {
 fn explain_refusal(failure: Failure, before: &Found) -> Failure {
     match (is_conflict(&failure), before.volume.dynamic) {
         (false, _) => failure,
-        (true, true) => failure.and("A task has just been given the volume or the new disk"),
+        (true, true) => {
+            failure.and("A task or another command has just claimed the volume or the new disk")
+        }
         (true, false) => failure.and(
             "The volume must be unused, and its static reservation must have that much free \
              disk. To reserve more, change the agent's --resources",
