@@ -174,6 +174,8 @@ def test_settings_become_their_keys(convert):
         ({"healthChecks": [{"protocol": "MESOS_TCP", "port": 81}]}, "health-port = 81"),
         ({"healthChecks": [{}]}, "health-accept-redirect = true"),
         ({"instances": 0}, "replicas = 0"),
+        ({"constraints": [["hostname", "LIKE", "(a|b)"]]}, 'on = ["a", "b"]'),
+        ({"ipAddress": {"networkName": "a"}, "healthChecks": [{"port": 81}]}, "health-port = 81"),
         ({"role": "a", "acceptedResourceRoles": ["*"]}, "unreserved = true"),
         ({"constraints": [["rack", "UNIQUE"]]}, 'unique = ["rack"]'),
         (upgraded(1, 0, 0), "surge = 0"),

@@ -41,8 +41,7 @@ pub struct Conflict {
 #[error(
     "it uses {left}, and this change keeps none of that, so it would start without its data. \
      If it has no data, run 'mesos framework teardown {framework_id}', and apply the change again. \
-     To move its data, revert the change, run that teardown, wait until its process has exited, \
-     copy the data, and make the change again"
+     To move its data, revert the change, and follow docs/guides/database.md#move-to-another-host"
 )]
 pub struct Move {
     left: String,

@@ -39,7 +39,7 @@ impl Simulation {
                 replicas: world.random_scale(name),
                 first_host: 0,
                 is_stopped: world.one_in(8),
-                is_unique: name != DB && world.one_in(3),
+                is_unique: *name != DB && world.one_in(3),
                 surge: world.pick(&[0, 1, 1, 3]),
             });
         }

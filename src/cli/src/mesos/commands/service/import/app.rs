@@ -40,7 +40,7 @@ pub fn convert(mut app: Fields, arguments: &Arguments) -> Result<Draft, Invalid>
 
     let network = container::network(&mut app, &mut docker, &mut draft)?;
     let ports = ports::convert(&mut app, [&mut container, &mut docker], network, &mut draft)?;
-    health::convert(&mut app, &ports, &mut draft)?;
+    health::convert(&mut app, &ports, network, &mut draft)?;
     constraints::convert(&mut app, &mut draft)?;
     upgrades::convert(&mut app, &mut draft)?;
 

@@ -51,10 +51,13 @@ fn allowed_values(field: &str, operator: &str, value: &str) -> Option<Vec<String
     let values = match operator {
         "CLUSTER" | "IS" => vec![value.to_owned()],
         // A dot is rarely meant as a wildcard, and reading it as a dot adds no agent.
-        "LIKE" => value
-            .split('|')
-            .map(|one| one.replace("\\.", "."))
-            .collect(),
+        "LIKE" => (value
+            .strip_prefix('(')
+            .and_then(|rest| rest.strip_suffix(')')))
+        .unwrap_or(value)
+        .split('|')
+        .map(|one| one.replace("\\.", "."))
+        .collect(),
         _ => return None,
     };
 

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::container::Network;
 use super::draft::Draft;
 use super::fields::{Fields, Invalid};
 use super::ports::Port;
@@ -10,12 +11,17 @@ pub fn seconds(count: u32) -> String {
     format!("{count}s")
 }
 
-pub fn convert(app: &mut Fields, ports: &[Port], draft: &mut Draft) -> Result<(), Invalid> {
+pub fn convert(
+    app: &mut Fields,
+    ports: &[Port],
+    network: Network,
+    draft: &mut Draft,
+) -> Result<(), Invalid> {
     let mut has_check = false;
     for mut check in app.objects("healthChecks")? {
         if has_check {
             draft.lose(&check.path, "a service has only one health check");
-        } else if probe(&mut check, ports, draft)? {
+        } else if probe(&mut check, ports, network, draft)? {
             schedule(&mut check, draft)?;
 
             check.skip_if("ignoreHttp1xx", |value| value == false);
@@ -28,7 +34,12 @@ pub fn convert(app: &mut Fields, ports: &[Port], draft: &mut Draft) -> Result<()
 }
 
 /// Sets the keys that say what to check. Returns false after a loss.
-fn probe(check: &mut Fields, ports: &[Port], draft: &mut Draft) -> Result<bool, Invalid> {
+fn probe(
+    check: &mut Fields,
+    ports: &[Port],
+    network: Network,
+    draft: &mut Draft,
+) -> Result<bool, Invalid> {
     let protocol = check.constant("protocol")?;
     let protocol = protocol.as_deref().unwrap_or("HTTP");
     let path = check.text("path")?.unwrap_or_default();
@@ -48,11 +59,12 @@ fn probe(check: &mut Fields, ports: &[Port], draft: &mut Draft) -> Result<bool, 
         }
     };
 
-    // Marathon connects from outside, and Mesos inside the container's network.
+    // Marathon connects to the agent, unless the container has an address of its own.
     let is_by_mesos = protocol.starts_with("MESOS_");
+    let is_inside = is_by_mesos || network != Network::Bridge;
     let number = number.filter(|number| *number > 0);
     let is_meant = |port: &Port| match number {
-        Some(number) if is_by_mesos => number == port.container,
+        Some(number) if is_inside => number == port.container,
         Some(number) => number == port.host,
         None => index.unwrap_or(0) as usize == port.index,
     };
@@ -60,9 +72,7 @@ fn probe(check: &mut Fields, ports: &[Port], draft: &mut Draft) -> Result<bool, 
     let port = match ports.iter().position(|port| port.is_tcp && is_meant(port)) {
         Some(position) if Some(position) == first => Value::Null,
         Some(position) => format!("PORT{position}").into(),
-        None if number.is_some() && (is_by_mesos || draft.get("network").is_none()) => {
-            number.into()
-        }
+        None if number.is_some() && is_inside => number.into(),
         None => {
             let reason = "its port is none of the service's TCP ports. Add it with 'health-port'";
             draft.lose(&check.path, reason);
