@@ -209,7 +209,7 @@ def test_latest_is_pulled_again_and_the_images_settings_are_used_or_named(tmp_pa
 
 @pytest.mark.ours_only("no daemon is involved")
 @pytest.mark.parametrize("words, named", [
-    ("", "COMMAND"), ("--replicas 3 -- true", "--name"), ("--name a/b -- true", "--name"), ("--name a --replicas 0 -- true", "--replicas"),
+    ("", "COMMAND"), ("--replicas 3 -- true", "--name"), ("--name a/b -- true", "--name"), ("--name a --replicas 1001 -- true", "--replicas"),
     ("--mem 1x -- true", "2GB"), ("--cpus nan -- true", "--cpus"), ("--env UNSET_HERE -- true", "NAME=VALUE"), ("--port 80:80 -- true", "$PORT"),
     ("--health-tcp -- true", "--port"), ("--health-retries 1 -- true", "--health-cmd"), ("-o json -- true", "--output"),
     ("--imgae x -- true", "--image"), ("--output json -- true", "does not support --output"), ("--force -- true", "--replicas"),

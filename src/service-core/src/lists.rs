@@ -63,6 +63,8 @@ pub struct Framework {
     /// Of its scheduler.
     pub hostname: String,
     pub connected: bool,
+    /// Only an agent has told this leader of it.
+    pub recovered: bool,
     pub labels: Vec<Label>,
 }
 

@@ -120,7 +120,12 @@ impl Service {
             subscription.labels.push(label(STOPPED_LABEL, true));
         }
 
-        let awaited = self.awaited_agents(lists, &subscription);
+        let is_known = match &choice {
+            Choice::New => false,
+            Choice::Existing(found) | Choice::Leave(found) => is_established(found, record),
+            Choice::Unlisted(_) => true,
+        };
+        let awaited = self.awaited_agents(lists, is_known, subscription.start.tasks.len());
         Ok(match choice {
             _ if !awaited.is_empty() => Decision::Await(awaited),
             Choice::Leave(found) => Decision::Leave(found),
@@ -168,10 +173,9 @@ impl Service {
         }
     }
 
-    fn awaited_agents<'a>(&self, lists: &'a Lists, subscription: &Subscription) -> Vec<&'a Agent> {
+    fn awaited_agents<'a>(&self, lists: &'a Lists, is_known: bool, tasks: usize) -> Vec<&'a Agent> {
         let definition = self.definition();
-        let is_known = subscription.framework_id.is_some();
-        if is_known && subscription.start.tasks.len() >= definition.replicas() {
+        if is_known && tasks >= definition.replicas() {
             return Vec::new();
         }
 
@@ -295,6 +299,13 @@ impl Service {
         let is_foreign = own.label_values(PROCESS_LABEL).any(|id| id != self.process);
         (own.connected && is_foreign).then_some(own)
     }
+}
+
+/// Otherwise it may be what a lost SUBSCRIBE has left behind, while the service's real framework
+/// is on an agent that has not reregistered.
+fn is_established(found: &Framework, record: Option<&Record>) -> bool {
+    let recorded_id = record.and_then(|record| record.framework_id.as_ref());
+    !found.is_empty() || found.recovered || recorded_id == Some(&found.id)
 }
 
 /// Whether a new framework must give way to `other`. Of two simultaneous starts, the later one

@@ -175,7 +175,8 @@ fn a_reload_does_not_record_a_framework_that_has_yet_to_claim_its_name() {
 #[test]
 fn a_known_database_waits_only_for_its_own_hosts() {
     let definition = database("node1");
-    let (listed, applied) = ([framework(&definition)], record(&definition, Some("1")));
+    let (mut listed, applied) = ([framework(&definition)], record(&definition, Some("1")));
+    listed[0]["recovered"] = json!(true);
     for (recovering, expected) in [("node1", "await"), ("node2", "subscribe")] {
         assert_eq!(
             outcome(&alone(&definition), &lists(&listed, recovering), None),
@@ -238,5 +239,43 @@ fn only_another_connected_process_is_a_successor() {
         let listed = json!({"id": id, "name": "db", "connected": connected, "labels": labels});
         let (own, lists) = (alone(&database("node1")), lists(&[listed], ""));
         assert_eq!(own.successor(&lists, "1").is_some(), expected);
+    }
+}
+
+#[test]
+fn an_empty_leftover_does_not_shorten_the_wait_for_agents() {
+    let definition = database("node1");
+    let mut listed = framework(&definition);
+    let leftover = lists(std::slice::from_ref(&listed), "node2");
+    assert_eq!(outcome(&alone(&definition), &leftover, None), "await");
+
+    let applied = record(&definition, Some("1"));
+    let in_group = in_group(&definition);
+    assert_eq!(outcome(&in_group, &leftover, Some(&applied)), "subscribe");
+
+    listed["recovered"] = json!(true);
+    let known = lists(&[listed], "node2");
+    assert_eq!(outcome(&alone(&definition), &known, None), "subscribe");
+}
+
+#[test]
+fn a_service_that_was_stopped_keeps_its_stored_image() {
+    let [stopped, resumed] =
+        [0, 1].map(|count| Definition::of(&format!("--name web --replicas {count} --image shop")));
+    let subscribe = |definition, lists: &Lists| match alone(definition).decide(lists, None) {
+        Ok(Decision::Subscribe(subscription)) => subscription,
+        _ => panic!("it does not subscribe"),
+    };
+    assert!(!subscribe(&resumed, &lists(&[], "")).start.was_stopped);
+
+    let mut listed = Vec::new();
+    for definition in [&stopped, &resumed, &resumed] {
+        let subscription = subscribe(definition, &lists(&listed, ""));
+        assert_eq!(subscription.start.was_stopped, !listed.is_empty());
+
+        let labels = subscription.labels.into_iter();
+        let labels = labels.map(|one| json!({"key": one.key, "value": one.value}));
+        listed = vec![framework(definition)];
+        listed[0]["labels"] = labels.collect();
     }
 }

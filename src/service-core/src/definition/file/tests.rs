@@ -71,7 +71,7 @@ fn a_mistake_has_its_line_and_cause_but_no_value_of_a_variable() {
         ("replica = 2", "line 4: unknown key 'replica'"),
         ("force = true", "line 4: unknown key 'force'"),
         ("file = 'x'", "line 4: unknown key 'file'"),
-        ("replicas = 0", "line 4: service a: 'replicas': expected"),
+        ("replicas = -1", "line 4: service a: 'replicas': expected"),
         ("cpus = true", "line 4: 'cpus' must be a string or a number"),
         ("cpus = [1, 2]", "line 4: 'cpus' must be a string or"),
         ("pull = 'no'", "line 4: 'pull' must be true or false"),

@@ -42,6 +42,7 @@ impl World {
             .filter(|one| one.framework.id == info.id);
         let unreachable = own.filter(|one| one.is_listed_as_unreachable);
         lists::Framework {
+            recovered: false,
             id: info.id.clone(),
             name: info.name.to_owned(),
             user: "nobody".to_owned(),
