@@ -104,10 +104,10 @@ def test_an_older_agent_fails_a_task_with_the_cause(start, tmp_path, agent):
     run = f"run {DOCKER} -v {tmp_path}:/out"
 
     error = mesos(f"{run} --env-secret A=password -- touch /out/ran", status=125)
-    assert "fail --env-secret" in error or "--secret_resolver" in error
+    assert "refuses a task with --env-secret" in error or "--secret_resolver" in error
     if agent == "released":
         error = mesos(f"{run} --config-file {tmp_path}/app.ini:/a -- touch /out/ran", status=125)
-        assert "cannot provide --config-file" in error
+        assert "cannot provide --config-file" in error and "YSA9" not in error
     assert not (tmp_path / "ran").exists()
 
 

@@ -46,7 +46,8 @@ def test_a_stopped_service_keeps_its_framework_and_its_volume(team, target):
 
 @long
 def test_a_service_is_not_stopped_while_a_replica_is_unreachable(team, target):
-    team.start(target, agent_ping_timeout="2secs", max_agent_ping_timeouts=3)
+    pings = {"agent_ping_timeout": "2secs", "max_agent_ping_timeouts": 3}
+    team.start(target, registry="replicated_log", **pings)
     runner = team.runner("a", {"web": {}, "other": {"replicas": 0}}).start()
     team.settle(1)
 
@@ -57,7 +58,14 @@ def test_a_service_is_not_stopped_while_a_replica_is_unreachable(team, target):
         assert "1 replica unreachable" in runner.diff("--wait=10s", status=6)
         team.mesos("service show web --wait=15s", status=6)
         assert len(team.processes()) == 1 and states(team)["web"] == "stopping"
-        runner.diff("other --wait")
+        if target == "ours":
+            runner.diff("other --wait")
+
+        # A new leader knows only the agent's ID.
+        team.master.restart()
+        eventually(lambda: team.connected() == {"web", "other"}, SECONDS)
+        assert "mesos agent gone" in runner.diff("--wait=10s", status=6)
+        team.mesos("service show web --wait=15s", status=6)
     finally:
         team.node.agent.process.send_signal(signal.SIGCONT)
 

@@ -89,6 +89,7 @@ def test_files_of_the_largest_size_and_number_arrive(team, target):
     # Base64 has only slashes for this text, and JSON may escape those.
     (team.directory / "part").write_text("???" * 682)
     files = [f"--config-file={team.directory}/part:{'x' * 60}{number}" for number in range(32)]
+    files.append(f"--env=LARGE={'x' * 100_000}")
     assert team.mesos("run", *files, "--", "sh", "-c", "cat x* | wc -c") == f"{32 * 2046}\n"
 
 
@@ -101,7 +102,10 @@ def test_a_command_gets_the_variables_and_files_of_its_service_but_no_port(team,
 
     job = f"run --from {runner.directory} --service web"
     assert team.mesos(f"{job} -e B=3 -- sh -c", "echo $A $B ${PORT-}; cat .env") == f"1 3\n{TEXT}"
-    assert "--time-limit" in team.mesos(f"{job} --time-limit 1s -- sleep 600", status=124)
+    script = f"trap 'sleep 1; touch {team.directory}/saved; exit' TERM; sleep 600 & wait"
+    limited = f"{job} --time-limit 2s --grace-period 1m -- sh -c"
+    assert "--time-limit" in team.mesos(limited, script, status=124)
+    assert (team.directory / "saved").exists()
     assert "needs a COMMAND" in team.mesos(job, status=1)
     assert "no service 'wbe'" in runner.diff("wbe", status=2)
 

@@ -184,7 +184,7 @@ def test_settings_become_their_keys(convert):
         (in_docker(image="shop"), "no-pull = true"),
         (in_docker(privileged=True), "privileged = true"),
         (with_parameter("shm-size", "1g"), 'docker-option = ["shm-size=1g"]'),
-        (with_parameter("env", "A=b=c"), 'A = "b=c"'),
+        (with_parameter("env", "A=b=c") | {"env": {"A": "d"}}, 'A = "b=c"'),
     ]:
         result = convert(PLAIN | fields)
         assert line in keys(result) and not result["not_imported"], (fields, result)
@@ -268,6 +268,12 @@ def test_warnings_name_passwords_without_showing_them(convert):
         "marathon-lb will not find t",
     ]
     assert "swordfish" not in str(result["warnings"])
+
+
+def test_a_mount_among_the_parameters_warns_of_a_second_writer(convert):
+    for value, warns in [("/a:/b", True), ("/a:/b:ro", False)]:
+        warnings = convert(PLAIN | with_parameter("volume", value))["warnings"]
+        assert ("Stop it in Marathon" in str(warnings)) == warns
 
 
 def test_routes_are_proposed_and_names_that_will_not_resolve_are_listed(convert):

@@ -123,6 +123,8 @@ pub enum Report {
     Changed(Task),
     /// It is being killed because there are too many.
     Surplus(Task),
+    /// The single task has reached its time limit, and is being killed.
+    TimedOut,
     /// The single task's agent is away.
     Unreachable(Task),
     /// It no longer counts. There is no status if its agent has been away for too long.
@@ -282,6 +284,7 @@ impl Scheduler {
             }
             Input::Tick => {}
         }
+        self.enforce_time_limit();
         if self.is_subscribed {
             // This comes before REVIVE, so that the master reports existing tasks before it sends an offer.
             if now >= self.next_reconciliation {

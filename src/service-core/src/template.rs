@@ -22,6 +22,8 @@ use crate::definition::{self, CheckedPort, Containerizer, Definition, task_label
 use crate::pulls::ImageSource;
 
 const FIRST_CHECK_SECONDS: f64 = 1.0;
+/// Longer than an agent's default grace period.
+const TIME_LIMIT_MARGIN: Duration = Duration::from_secs(10);
 /// Our executors follow no redirect that a check lists among its statuses.
 const REDIRECTS: std::ops::RangeInclusive<u32> = 300..=308;
 
@@ -93,7 +95,7 @@ impl Template {
             command: Some(self.command(endpoint)),
             container: container::info(definition, &mappings, source),
             health_check: self.health_check(&mappings),
-            max_completion_time: definition.time_limit.map(duration_info),
+            max_completion_time: self.hard_time_limit().map(duration_info),
             discovery: definition.discovery.then(|| self.discovery(&mappings)),
             kill_policy: definition.grace_period.map(|period| KillPolicy {
                 grace_period: Some(duration_info(period)),
@@ -103,6 +105,13 @@ impl Template {
             }),
             ..TaskInfo::default()
         }
+    }
+
+    /// An executor kills without a grace period at this time. The scheduler's own kill comes
+    /// first, so this matters only if the scheduler is cut off.
+    fn hard_time_limit(&self) -> Option<Duration> {
+        let grace_period = self.definition.grace_period.unwrap_or_default();
+        Some(self.definition.time_limit? + grace_period + TIME_LIMIT_MARGIN)
     }
 
     fn discovery(&self, mappings: &[Mapping]) -> DiscoveryInfo {

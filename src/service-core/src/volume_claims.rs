@@ -66,7 +66,12 @@ pub fn claims(definition: &Definition) -> Claims {
 }
 
 pub fn listed(framework: &Framework) -> Claims {
-    let values = framework.label_values(LABEL);
+    of_labels(framework.labels.iter().map(|one| (&*one.key, &*one.value)))
+}
+
+/// From the keys and values of a framework's labels.
+pub fn of_labels<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> Claims {
+    let values = labels.filter_map(|(key, value)| (key == LABEL).then_some(value));
     let pairs = values.filter_map(|value| value.rsplit_once('/'));
     let claims = pairs.map(|(host, volume)| Claim {
         host: host.to_owned(),

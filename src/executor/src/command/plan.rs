@@ -88,7 +88,7 @@ pub fn plan(
     let directory = flags.working_directory.clone().or_else(|| flags.sandbox_directory.clone());
     let launch_info = ContainerLaunchInfo {
         // The helper gets all this in one variable of at most 128 KiB, so no value is in it twice.
-        command: Some(CommandInfo { environment: None, ..command.clone() }),
+        command: Some(CommandInfo { environment: None, uris: Vec::new(), ..command.clone() }),
         environment: Some(environment(variables)),
         rootfs: flags.rootfs.clone(),
         working_directory: directory.filter(|_| flags.rootfs.is_some()),

@@ -83,6 +83,7 @@ impl Builder {
     pub fn like(service: &Definition, name: Option<&str>) -> Self {
         let defaults = Self::new(None, Spelling::CommandLine).definition;
         let stem = &service.name[..service.name.len().min(MAX_NAME_LENGTH - JOB_SUFFIX.len())];
+        let options = service.docker_option.iter();
         let definition = Definition {
             name: name.map_or_else(|| format!("{stem}{JOB_SUFFIX}"), str::to_owned),
             network: service.network().map(str::to_owned),
@@ -93,7 +94,7 @@ impl Builder {
             no_pull: service.image.is_some() && !service.pull,
             image_user: service.image_user,
             privileged: service.privileged,
-            docker_option: service.docker_option.clone(),
+            docker_option: Vec::from_iter(options.filter(|one| !one.identifies()).cloned()),
             uri: service.uri.clone(),
             config_file: service.config_file.clone(),
             cpus: service.cpus,
@@ -121,9 +122,9 @@ impl Builder {
     pub fn set(&mut self, key: &'static Key, given: Given<'_>) -> Result<(), Invalid> {
         // These replace what a task has from its service.
         match key.name {
-            _ if !self.given.insert(key.name) => {}
+            _ if !self.given.insert(key.name) && key.name != "image" => {}
             "on" => self.definition.on.clear(),
-            "pull" => self.definition.no_pull = false,
+            "pull" | "image" if !self.given.contains("no-pull") => self.definition.no_pull = false,
             "no-pull" => self.definition.pull = false,
             _ => {}
         }

@@ -6,8 +6,12 @@ use super::mounts::normalized;
 
 /// The options that would contradict what Mesos has allocated or what a key says, each group with
 /// its remedy. The agent passes `--NAME=VALUE`, so Docker's short names cannot occur.
-const REFUSED: [(&[&str], &str); 10] = [
+const REFUSED: [(&[&str], &str); 11] = [
     (&["network", "net"], "use the key 'network'"),
+    (
+        &["ip", "ip6", "mac-address"],
+        "two replicas would have the same address",
+    ),
     (&["publish", "publish-all"], "use the key 'publish'"),
     (&["env", "env-file"], "use the key 'env'"),
     (&["user"], "use the key 'user' or 'image-user'"),
@@ -32,11 +36,14 @@ const RESOURCES: &[&str] = &[
     "cpu-rt-runtime",
     "cpu-shares",
     "cpus",
+    "cpuset-cpus",
+    "cpuset-mems",
     "gpus",
     "kernel-memory",
     "memory",
     "memory-reservation",
     "memory-swap",
+    "oom-kill-disable",
 ];
 
 #[derive(Clone)]
@@ -72,6 +79,11 @@ impl DockerOption {
             name: name.to_owned(),
             value: value.to_owned(),
         })
+    }
+
+    /// Whether Docker's DNS, or a proxy that reads labels, finds a replica by it.
+    pub fn identifies(&self) -> bool {
+        ["network-alias", "net-alias", "label", "label-file"].contains(&self.name.as_str())
     }
 
     /// `None` if the option mounts nothing.

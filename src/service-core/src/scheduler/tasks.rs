@@ -38,6 +38,8 @@ pub struct Task {
     pub(super) known_since: Duration,
     /// When its phase or health last changed.
     pub(super) changed_at: Duration,
+    /// When this process first heard that it runs.
+    pub(super) running_since: Option<Duration>,
     /// The time of the oldest reconciliation that has no response.
     pub(super) unconfirmed_since: Option<Duration>,
     pub(super) unreachable_since: Option<Duration>,
@@ -155,6 +157,9 @@ impl Scheduler {
             self.effects.push(Effect::Report(report));
         }
 
+        if phase == Phase::Running {
+            task.running_since.get_or_insert(self.now);
+        }
         let before = (task.phase, task.healthy);
         task.phase = task.phase.max(phase);
         // Not every update repeats the result of the last check.
@@ -236,6 +241,18 @@ impl Scheduler {
             || self.live().any(|other| {
                 other.agent != agent && self.is_healthy(other) && other.changed_at < last_retry
             })
+    }
+
+    pub(super) fn enforce_time_limit(&mut self) {
+        let (Goal::Once, Some(limit)) = (self.goal, self.definition().time_limit) else {
+            return;
+        };
+        let mut starts = self.tasks.values().filter_map(|task| task.running_since);
+        if starts.any(|start| self.now >= start + limit) {
+            self.goal = Goal::Stop;
+            self.next_reconciliation = self.now;
+            self.report(Report::TimedOut);
+        }
     }
 
     fn single_task_is_gone(&mut self, status: &TaskStatus) {

@@ -3,6 +3,7 @@
 mod addresses;
 mod advice;
 mod diff;
+mod forgotten;
 mod import;
 mod stored_image;
 mod wait;
@@ -281,6 +282,11 @@ async fn read(
     if let Some(typed) = framework {
         let framework = names::find(&state.frameworks, typed)?;
         services.retain(|service| service.framework_id == framework.id);
+    }
+
+    // A stopped service's replica may run on an agent that has not reregistered.
+    for service in &mut services {
+        service.lingering += recovering_agents(&state);
     }
 
     let is_short = services.iter().any(|one| one.wanted > Some(one.replicas));

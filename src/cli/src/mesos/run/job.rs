@@ -42,6 +42,7 @@ struct Job<'a> {
     session: Session,
     streams: Streams,
     has_started: bool,
+    has_timed_out: bool,
     is_framework_removed: bool,
     is_output_incomplete: bool,
     status: Option<Box<TaskStatus>>,
@@ -69,6 +70,7 @@ pub async fn run(
         session: Session::start(context, framework, Goal::Once, template, Start::default())?,
         streams: Streams::new(is_verbose),
         has_started: false,
+        has_timed_out: false,
         is_framework_removed: false,
         is_output_incomplete: false,
         status: None,
@@ -198,6 +200,7 @@ impl Job<'_> {
                 self.streams.start(&self.session, &task);
                 self.status = status;
             }
+            Report::TimedOut => self.has_timed_out = true,
             Report::StoredImage(task, cause) => note(&messages::stored_image(&task, &cause)),
             _ => {}
         }
@@ -236,7 +239,8 @@ impl Job<'_> {
                 0
             };
         }
-        if status.reason() == Reason::MaxCompletionTimeReached {
+        let is_killed = self.has_timed_out && status.state() == TaskState::TaskKilled;
+        if is_killed || status.reason() == Reason::MaxCompletionTimeReached {
             note("Error: the task reached its --time-limit, and was killed");
             return TIMED_OUT;
         }
@@ -261,7 +265,7 @@ impl Job<'_> {
                 ));
             }
         } else if let Some(cause) = messages::missing_support(status, self.definition) {
-            note(&format!("Error: the task failed; {cause}"));
+            note(&format!("Note: {cause}"));
         } else if matches!(&self.definition.command[..], [word] if word.contains(' '))
             && self.definition.program().is_some()
         {

@@ -12,9 +12,11 @@ use service_core::definition::Definitions;
 use service_core::group::plan::Comparison;
 use service_core::lists::{Framework, Lists, State, Task};
 use service_core::takeover::Refusal;
+use service_core::volume_claims;
 
-use super::{advice, stored_image};
+use super::{advice, forgotten, stored_image};
 use crate::mesos::cluster::Cluster;
+use crate::mesos::model::Agent;
 use crate::mesos::output::table::Table;
 use crate::mesos::output::{counted, escaped, note, time, watch};
 use crate::mesos::run::{directory, lists};
@@ -157,11 +159,24 @@ impl Diff {
         loop {
             let asked = Instant::now();
             let lists = lists::read(&mut self.cluster).await?;
+            let removed = match self.definitions.values().any(|one| one.replicas() == 0) {
+                true => self.cluster.master.removed_agents().await,
+                false => Ok(Vec::new()),
+            };
+            let removed = match removed {
+                Ok(removed) => removed,
+                // Apache's master shows them only to who may read its registry.
+                Err(failure) if failure.kind == Kind::Denied => Vec::new(),
+                Err(failure) => {
+                    self.cluster.recover(failure).await?;
+                    continue;
+                }
+            };
 
             let mut earlier = std::mem::take(&mut healthy_since);
             let mut lines = Vec::new();
             for (name, definition) in &self.definitions {
-                match self.readiness(definition, &lists) {
+                match self.readiness(definition, &lists, &removed) {
                     Readiness::Failed(why) => return Err(Failure::new(format!("{name}: {why}"))),
                     Readiness::Waiting(why) => lines.push(format!("{name}: {why}")),
                     Readiness::Stopped => {}
@@ -189,7 +204,7 @@ impl Diff {
         }
     }
 
-    fn readiness(&self, definition: &Definition, lists: &Lists) -> Readiness {
+    fn readiness(&self, definition: &Definition, lists: &Lists, removed: &[Agent]) -> Readiness {
         let comparison = match self.compare(definition, lists) {
             Ok(comparison) => comparison,
             Err(refusal) => return Readiness::Failed(refusal.to_string()),
@@ -202,7 +217,7 @@ impl Diff {
             return Readiness::Waiting("no scheduler runs this definition".to_owned());
         };
         if definition.replicas() == 0 {
-            return stopped(framework, lists);
+            return stopped(framework, lists, removed);
         }
         let labels = framework.labels.iter().map(|one| (&*one.key, &*one.value));
         let runner = Runner::read(labels, &framework.hostname, framework.connected);
@@ -233,7 +248,11 @@ impl Diff {
     }
 }
 
-fn stopped(framework: &Framework, lists: &Lists) -> Readiness {
+fn stopped(framework: &Framework, lists: &Lists, removed: &[Agent]) -> Readiness {
+    let claims = volume_claims::listed(framework);
+    let hosts = claims.iter().map(|claim| claim.host.as_str()).collect();
+    let is_present = |host: &str| lists.agents.values().any(|one| one.hostname == host);
+
     let (active, unreachable) = (framework.active_tasks(), &framework.unreachable_tasks);
     let obstacle = match (active.count(), lists.recovering_agents().next()) {
         (0, _) if !unreachable.is_empty() => format!(
@@ -244,7 +263,13 @@ fn stopped(framework: &Framework, lists: &Lists) -> Readiness {
             "a replica may run on {}, which has not reregistered",
             agent.hostname
         )),
-        (0, None) => return Readiness::Stopped,
+        (0, None) => match forgotten::agent(removed, &hosts, is_present) {
+            Some(Agent { id, .. }) => escaped(&format!(
+                "a replica may run on an unreachable agent. If it will never return: \
+                 mesos agent gone {id}"
+            )),
+            None => return Readiness::Stopped,
+        },
         (count, _) => format!("{} to stop", counted(count, "replica")),
     };
     Readiness::Waiting(obstacle)

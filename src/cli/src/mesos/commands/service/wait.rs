@@ -7,8 +7,9 @@ use outcomes::update::{STABLE_SECONDS, STALLED_SECONDS};
 use outcomes::version::PULL_LABEL;
 use outcomes::{Condition, Observation, UpdateState};
 use proto::mesos::TaskState;
+use service_core::volume_claims;
 
-use super::{Service, advice, stored_image};
+use super::{Service, advice, forgotten, stored_image};
 use crate::mesos::cluster::names::Prefix;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::output::{escaped, note};
@@ -108,8 +109,8 @@ impl Judge {
 }
 
 impl Reading {
-    /// `recovering` is the number of agents whose tasks the leader does not know yet.
-    fn of(service: &outcomes::Service, now: &Observation<'_>, recovering: usize) -> Self {
+    /// `is_all_known` says that the leader knows the tasks of each agent that could have a replica.
+    fn of(service: &outcomes::Service, now: &Observation<'_>, is_all_known: bool) -> Self {
         let framework = (now.frameworks.iter()).find(|one| one.id == service.framework_id);
         let versions = framework.and_then(|framework| framework.versions.as_ref());
         let tasks = now.tasks.iter().filter(|task| {
@@ -121,7 +122,7 @@ impl Reading {
 
         // The crash loop of a version that was rolled back stays a problem for a while.
         let has_all = match service.wanted {
-            Some(0) => service.replicas + service.lingering + recovering == 0,
+            Some(0) => service.replicas + service.lingering == 0 && is_all_known,
             Some(wanted) => service.replicas >= wanted,
             None => service.replicas > 0 && service.problems.is_empty(),
         };
@@ -233,8 +234,20 @@ fn find(
 
     let services: Vec<_> = services.into_iter().map(Service::from).collect();
     let summary = &Prefix::Refuse.find(&services, typed)?.summary;
-    let reading = Reading::of(summary, &now, super::recovering_agents(state));
+    let reading = Reading::of(summary, &now, is_all_known(summary, state));
     Ok((summary.clone().into(), reading))
+}
+
+fn is_all_known(service: &outcomes::Service, state: &Snapshot) -> bool {
+    let frameworks = state.frameworks.iter();
+    let own = frameworks.filter(|one| one.id == service.framework_id);
+    let labels = own.flat_map(|one| &one.labels).map(|label| label.pair());
+    let claims = volume_claims::of_labels(labels);
+
+    let hosts = claims.iter().map(|claim| claim.host.as_str()).collect();
+    let is_present = |host: &str| state.agents.iter().any(|one| one.hostname == host);
+    super::recovering_agents(state) == 0
+        && forgotten::agent(&state.agents, &hosts, is_present).is_none()
 }
 
 fn progress(service: &Service) -> String {
@@ -258,7 +271,7 @@ fn result(verdict: &Verdict, service: &Service) -> Result<(), Failure> {
         ))),
         _ if service.summary.wanted == Some(0) => Err(Kind::WaitExpired.because(format!(
             "Service {name} is not known to have stopped: its scheduler is away, a replica is \
-             still listed or unreachable, or an agent has not reregistered. See 'mesos doctor'"
+             still listed or unreachable, or the leader lacks an agent's tasks. See 'mesos agent list'"
         ))),
         Verdict::Stalled | Verdict::Wait => Err(Kind::WaitExpired.because(format!(
             "Service {name} is not ready, and has made no progress for {STALLED_SECONDS} s{}",

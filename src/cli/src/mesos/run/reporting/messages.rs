@@ -7,10 +7,12 @@ use crate::mesos::output::escaped;
 use service_core::Definition;
 use service_core::definition::{Containerizer, uris};
 use service_core::scheduler::{Phase, Task};
+use stout::downloads::INLINE_PREFIX;
 use stout::mesos_run::SECRETS_GUARD;
 
 /// The whole message of an Apache agent without image support. Ours add the remedy themselves.
 const NO_IMAGES: &str = "Unsupported container image type: DOCKER";
+const DOCKER_REFUSED: &str = "Container exited with status 125";
 pub const MORE_MEMORY: &str = "To give the task more memory, use --mem";
 
 pub fn state(task: &Task) -> String {
@@ -97,10 +99,13 @@ pub fn missing_support(status: &TaskStatus, definition: &Definition) -> Option<&
         return Some("agents of Apache Mesos, and ours before 0.11, cannot provide --config-file");
     }
 
+    // Apache's executor does not pass on what Docker has said.
+    let is_refused = message.contains(SECRETS_GUARD) || message == DOCKER_REFUSED;
     let is_guarded =
         definition.containerizer == Containerizer::Docker && !definition.env_secret.is_empty();
-    (is_guarded && (message.contains("exited with status 125") || message.contains(SECRETS_GUARD)))
-        .then_some("with Docker, agents of Apache Mesos, and ours before 0.11, fail --env-secret")
+    (is_guarded && is_refused).then_some(
+        "on an agent of Apache Mesos, or ours before 0.11, Docker refuses a task with --env-secret",
+    )
 }
 
 /// A status message as one line, without the kernel's counters.
@@ -112,7 +117,20 @@ fn summary(message: &str) -> String {
     let lines: Vec<_> = lines
         .take_while(|line| *line != "MEMORY STATISTICS:")
         .collect();
-    lines.join(" ")
+
+    // An older agent quotes the URI that it cannot fetch, with a file's content.
+    let text = lines.join(" ");
+    match text.split_once(INLINE_PREFIX) {
+        Some((before, rest)) => {
+            let is_encoded =
+                |letter: char| letter.is_ascii_alphanumeric() || "+/=*".contains(letter);
+            format!(
+                "{before}{INLINE_PREFIX}***{}",
+                rest.trim_start_matches(is_encoded)
+            )
+        }
+        None => text,
+    }
 }
 
 pub fn stored_image(task: &Task, cause: &str) -> String {

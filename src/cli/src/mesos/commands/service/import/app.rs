@@ -67,7 +67,7 @@ fn owner(
         Some(user) => user,
         // The container runs as its image says, so the account needs no privilege.
         None if is_docker => {
-            draft.warn("the account nobody owns the sandbox and fetches the files. See --user");
+            draft.warn("its account on the agents is nobody, which fetches its files. See --user");
             "nobody".to_owned()
         }
         None => {

@@ -62,6 +62,13 @@ fn parameters(docker: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
         let value = parameter.text("value")?.unwrap_or_default();
         draft.lose_unread(&parameter);
 
+        if ["volume", "mount", "volumes-from"].contains(&name.as_str()) && !value.ends_with(":ro") {
+            draft.warn(format!(
+                "the app can write to what Docker's --{name} mounts. \
+                 Stop it in Marathon before you start the service"
+            ));
+        }
+
         let option = format!("{name}={value}");
         match (
             name.as_str(),

@@ -61,6 +61,11 @@ pub fn convert(service: &str, draft: &mut Draft) -> String {
     let keys = draft.labels.keys();
     let ignored = keys.filter(|key| key.strip_prefix(PREFIX).is_some_and(is_ignored));
     warnings.extend(ignored.map(|key| format!("'mesos proxy' has nothing like the label {key}")));
+    let mut groups =
+        (draft.labels.iter()).filter(|(key, _)| key.starts_with(PREFIX) && key.ends_with("_GROUP"));
+    if !entries.is_empty() && groups.any(|(_, group)| group != "external") {
+        warnings.push("it was not in the group 'external', so choose its proxy with care".into());
+    }
     if !entries.is_empty() {
         warnings.push("marathon-lb will not find this service. See its routes in the file".into());
     } else if draft.labels.keys().any(|key| key.starts_with(PREFIX)) {

@@ -48,7 +48,8 @@ fn environment(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
     for (name, value) in app.object("env")?.into_entries() {
         match value {
             Value::String(text) => {
-                draft.env.insert(name, text);
+                // A parameter of Docker comes later on its command line, and so counts.
+                draft.env.entry(name).or_insert(text);
             }
             Value::Object(_) => {
                 let reason = "Marathon's secrets are not available. Use 'env-secret'";
@@ -82,17 +83,22 @@ fn labels(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
 }
 
 fn warn_of_passwords(draft: &mut Draft) {
-    let suspects = draft.env.iter().filter(|(name, value)| {
+    let is_named_so = |name: &str| {
         let name = name.to_ascii_uppercase();
-        let is_named_so = SECRET_WORDS.iter().any(|word| name.contains(word));
-        is_named_so && !value.is_empty() || has_login(value)
-    });
+        SECRET_WORDS.iter().any(|word| name.contains(word))
+    };
+    let suspects = (draft.env.iter())
+        .filter(|(name, value)| is_named_so(name) && !value.is_empty() || has_login(value));
     let mut places: Vec<_> = suspects.map(|(name, _)| format!("env.{name}")).collect();
 
     for key in ["command", "uri"] {
         if texts(draft, key).into_iter().any(has_login) {
             places.push(format!("'{key}'"));
         }
+    }
+    let mut options = texts(draft, "docker-option").into_iter();
+    if options.any(|text| is_named_so(text) || has_login(text)) {
+        places.push("'docker-option'".to_owned());
     }
     for place in places {
         draft.warn(format!("{place} may hold a password. Keep it out of git"));
