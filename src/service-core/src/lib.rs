@@ -13,6 +13,7 @@
 //! | What does the master know, and can that be trusted? | [`lists`] |
 //! | As which framework does a service subscribe, and when? | [`startup`], [`takeover`], [`volume_claims`] |
 //! | Which tasks are launched and killed? | [`scheduler`], [`placement`], [`capacity`] |
+//! | Which service asks for what another has left of an offer? | [`relay`] |
 //! | Which process of a group runs the services, and what does a reload change? | [`group`] |
 //!
 //! Invariants:
@@ -40,6 +41,7 @@ pub mod group;
 pub mod lists;
 pub mod placement;
 pub mod pulls;
+pub mod relay;
 pub mod scheduler;
 pub mod startup;
 pub mod takeover;

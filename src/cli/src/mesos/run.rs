@@ -22,6 +22,7 @@ mod group;
 mod job;
 mod labels;
 pub mod lists;
+mod relay;
 mod reporting;
 mod service;
 mod session;

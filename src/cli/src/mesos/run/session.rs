@@ -26,6 +26,7 @@ use service_core::Definition;
 use service_core::capacity::{self, Agents};
 use service_core::definition::version::label;
 use service_core::placement::SPREAD_TIMEOUT;
+use service_core::relay::{self, Interest};
 use service_core::scheduler::{Effect, Goal, Input, Report, Scheduler, Start, Task};
 use service_core::template::Template;
 
@@ -127,6 +128,7 @@ pub struct Session {
     disconnections: u64,
     /// Whether the last SUPPRESS or REVIVE was a REVIVE.
     wants_offers: bool,
+    interest: Interest,
     /// What the labels of `framework` say about a wait.
     published: Option<Waiting>,
     /// When the master last refused to change that.
@@ -176,6 +178,7 @@ impl Session {
             started: Instant::now(),
             disconnections: 0,
             wants_offers: false,
+            interest: Interest::Idle,
             published: None,
             refused_at: None,
         })
@@ -186,7 +189,18 @@ impl Session {
         let (template, wait) = (self.scheduler.next_template(), self.scheduler.wait());
         self.progress
             .update(&self.cluster, &self.framework_id, template, wait);
-        let event = match timeout(TICK, self.events.next()).await {
+        let received = tokio::select! {
+            biased;
+            received = timeout(TICK, self.events.next()) => received,
+            () = self.context.cluster.relay.turn(self.interest) => {
+                self.pending.push_back(Effect::Revive);
+                return Ok(Some(Input::Tick));
+            }
+        };
+        if matches!(received, Ok(Ok(Some(Event::Disconnected(_))))) {
+            self.interest = Interest::Idle;
+        }
+        let event = match received {
             Err(_) => return Ok(Some(Input::Tick)),
             Ok(Ok(Some(event))) => event,
             Ok(Ok(None)) => return Ok(None),
@@ -233,7 +247,7 @@ impl Session {
                 leadership.check()?;
             }
 
-            let client = &self.client;
+            let (client, offer_call) = (&self.client, relay::Call::of(&effect));
             let result = match effect {
                 Effect::Report(report) => return Ok(Some(report)),
                 Effect::ListAgents => {
@@ -298,7 +312,11 @@ impl Session {
                 Ok(()) | Err(Error::Disconnected(_)) => {}
                 Err(error) => return Err(failure(error)),
             }
+            if let Some(call) = offer_call {
+                self.context.cluster.relay.record(&mut self.interest, call);
+            }
         }
+        self.context.cluster.relay.pass_on();
         Ok(None)
     }
 

@@ -11,6 +11,7 @@ use service_core::lists::Lists;
 use tokio::time::timeout;
 
 use super::coalesced::Coalesced;
+use super::relay::SharedRelay;
 use super::{lists, refresh_leader};
 use crate::mesos::client::Server;
 use crate::mesos::cluster::Cluster;
@@ -21,6 +22,7 @@ type Reading<T> = Coalesced<Result<Rc<T>, (Kind, String)>>;
 
 pub struct SharedCluster {
     pub subscriber: Subscriber,
+    pub relay: SharedRelay,
     cluster: RefCell<Cluster>,
     lists: Reading<Lists>,
     agents: Reading<ListedAgents>,
@@ -41,6 +43,7 @@ impl SharedCluster {
 
         Ok(Rc::new(Self {
             subscriber,
+            relay: SharedRelay::default(),
             cluster: RefCell::new(cluster),
             lists: Coalesced::default(),
             agents: Coalesced::default(),

@@ -1,0 +1,129 @@
+//! Decides when a waiting service asks for what another service of its process has left of an offer.
+//!
+//! The master offers a whole agent to one framework, and offers the rest again only in its next
+//! round, so an agent would start one service in each `--allocation_interval`. A REVIVE starts a
+//! round at once. The master still chooses who gets the offer, so other frameworks keep their turn.
+//!
+//! ```text
+//!          REVIVE              a decline
+//!  Idle ───────────► Asking ─────────────► Declined
+//!   ▲                 │  ▲      REVIVE        │
+//!   └─────────────────┘  └────────────────────┘
+//!    SUPPRESS or a disconnection, also from Declined
+//! ```
+//!
+//! A process sends at most one extra REVIVE for each launch, and one for each REVIVE of a scheduler.
+
+use crate::scheduler::Effect;
+
+/// What the master has been told by one service.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Interest {
+    #[default]
+    Idle,
+    /// It wants offers, and has no filter.
+    Asking,
+    /// It wants offers, and has declined one.
+    Declined,
+}
+
+impl Interest {
+    /// REVIVE clears filters, so a service that fits nowhere would get every offer again.
+    pub fn may_ask_for_rest(self) -> bool {
+        self == Self::Asking
+    }
+}
+
+/// A call that changes what the master offers.
+#[derive(Clone, Copy, Debug)]
+pub enum Call {
+    Revive,
+    Suppress,
+    Launch,
+    Decline,
+}
+
+impl Call {
+    pub fn of(effect: &Effect) -> Option<Self> {
+        match effect {
+            Effect::Revive => Some(Self::Revive),
+            Effect::Suppress => Some(Self::Suppress),
+            Effect::Launch(_) => Some(Self::Launch),
+            Effect::Decline(_) | Effect::DeclineUnfit(_) | Effect::DeclineUntilRevive(_) => {
+                Some(Self::Decline)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// One for each process.
+#[derive(Default)]
+pub struct Relay {
+    has_rest: bool,
+}
+
+impl Relay {
+    /// Records a call of the service with this `interest`, after the master has responded.
+    pub fn record(&mut self, interest: &mut Interest, call: Call) {
+        match (call, *interest) {
+            (Call::Revive, _) => *interest = Interest::Asking,
+            (Call::Suppress, _) => *interest = Interest::Idle,
+            (Call::Launch, _) => self.has_rest = true,
+            (Call::Decline, Interest::Asking) => {
+                *interest = Interest::Declined;
+                self.has_rest = true;
+            }
+            // In a busy cluster, a service that fits nowhere declines all the time. A round for
+            // each decline would never let the master's allocator rest.
+            (Call::Decline, Interest::Declined | Interest::Idle) => {}
+        }
+    }
+
+    /// Whether resources have returned to the master that no service has asked for.
+    pub fn has_rest(&self) -> bool {
+        self.has_rest
+    }
+
+    /// Whether the service with this `interest` must send REVIVE now.
+    pub fn take_rest(&mut self, interest: Interest) -> bool {
+        interest.may_ask_for_rest() && std::mem::take(&mut self.has_rest)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn service(relay: &mut Relay, calls: &[Call]) -> Interest {
+        let mut interest = Interest::default();
+        for call in calls {
+            relay.record(&mut interest, *call);
+        }
+        interest
+    }
+
+    #[test]
+    fn one_waiting_service_asks_for_the_rest_of_all_launches() {
+        let mut relay = Relay::default();
+        let waiting = service(&mut relay, &[Call::Revive]);
+        assert!(!relay.take_rest(waiting));
+
+        let launches = [Call::Revive, Call::Launch, Call::Launch, Call::Suppress];
+        let complete = service(&mut relay, &launches);
+        let asks = [complete, waiting, waiting].map(|one| relay.take_rest(one));
+        assert_eq!(asks, [false, true, false]);
+    }
+
+    #[test]
+    fn a_service_that_fits_nowhere_keeps_its_filters_and_causes_one_round() {
+        let mut relay = Relay::default();
+        let waiting = service(&mut relay, &[Call::Revive]);
+        let mut unfit = service(&mut relay, &[Call::Revive, Call::Decline]);
+        assert!(!relay.take_rest(unfit));
+        assert!(relay.take_rest(waiting));
+
+        relay.record(&mut unfit, Call::Decline);
+        assert!(!relay.take_rest(waiting));
+    }
+}
