@@ -1,6 +1,7 @@
 //! Tasks, agents and frameworks as the master's endpoints list them, and as `-o json` prints them.
 
 mod daemon;
+mod reserved;
 mod states;
 mod task;
 
@@ -40,7 +41,8 @@ pub struct Agent {
     pub offered_resources: Amounts,
     #[serde(skip_serializing)]
     pub reserved_resources_full: BTreeMap<String, Vec<Value>>,
-    #[serde(skip_serializing)]
+    /// Only those that come out of a reservation, or are volumes.
+    #[serde(skip_serializing, deserialize_with = "reserved::deserialize")]
     pub used_resources_full: Vec<Value>,
     /// Only from the v1 API.
     #[serde(skip)]

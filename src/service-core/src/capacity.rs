@@ -101,8 +101,54 @@ struct ListedAgent {
     used_resources: Amounts,
     /// This and the next two lack the roles that the principal may not view.
     reserved_resources: BTreeMap<String, Amounts>,
-    reserved_resources_full: BTreeMap<String, Vec<Value>>,
-    used_resources_full: Vec<Value>,
+    reserved_resources_full: BTreeMap<String, Vec<ListedResource>>,
+    used_resources_full: UsedReservations,
+}
+
+/// The little that matters of a `Resource`. As JSON trees, a large cluster's would take a gigabyte.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ListedResource {
+    name: String,
+    scalar: Scalar,
+    /// The last one is in force.
+    reservations: Vec<Reservation>,
+    disk: Disk,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Scalar {
+    value: Option<f64>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Reservation {
+    role: String,
+}
+
+#[derive(Default, Deserialize)]
+struct Disk {
+    persistence: Option<Persistence>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Persistence {
+    id: String,
+}
+
+/// The used resources that are reserved.
+#[derive(Default, Deserialize)]
+#[serde(from = "Vec<ListedResource>")]
+struct UsedReservations(Box<[ListedResource]>);
+
+impl From<Vec<ListedResource>> for UsedReservations {
+    fn from(mut used: Vec<ListedResource>) -> Self {
+        used.retain(|resource| !resource.reservations.is_empty());
+        Self(used.into())
+    }
 }
 
 /// The response of `/roles`.
@@ -187,8 +233,9 @@ impl ListedAgent {
     }
 
     fn has_volume(&self, id: &str, role: &str) -> bool {
-        let mut reserved = self.reserved_resources_full.get(role).into_iter().flatten();
-        reserved.any(|resource| resource["disk"]["persistence"]["id"] == id)
+        let reserved = self.reserved_resources_full.get(role).into_iter().flatten();
+        let mut volumes = reserved.filter_map(|resource| resource.disk.persistence.as_ref());
+        volumes.any(|volume| volume.id == id)
     }
 
     fn free(&self, name: &str, role: &str, allowance: f64) -> f64 {
@@ -208,10 +255,9 @@ impl ListedAgent {
     }
 
     fn used_of_reservation(&self, name: &str, owner: &str) -> f64 {
-        self.used_resources_full
-            .iter()
-            .filter(|used| used["name"] == name && owner_of(used) == Some(owner))
-            .filter_map(|used| used["scalar"]["value"].as_f64())
+        (self.used_resources_full.0.iter())
+            .filter(|used| used.name == name && owner_of(used) == Some(owner))
+            .filter_map(|used| used.scalar.value)
             .sum()
     }
 }
@@ -220,8 +266,8 @@ fn may_use(role: &str, owner: &str) -> bool {
     role == owner || role.starts_with(&format!("{owner}/"))
 }
 
-fn owner_of(resource: &Value) -> Option<&str> {
-    resource["reservations"].as_array()?.last()?["role"].as_str()
+fn owner_of(resource: &ListedResource) -> Option<&str> {
+    Some(&resource.reservations.last()?.role)
 }
 
 fn amount(amounts: &Amounts, name: &str) -> f64 {
