@@ -9,6 +9,8 @@ use proto::mesos::v1::maintenance::Schedule;
 use proto::mesos::v1::{ContainerId, MachineId};
 use serde_json::{Value, json};
 
+use crate::Scope;
+
 /// A call that changes nothing.
 #[derive(Debug, Clone, Copy)]
 pub enum Read<'a> {
@@ -19,7 +21,9 @@ pub enum Read<'a> {
     GetOperations,
     GetQuota,
     GetState,
+    GetStateIn(Scope<'a>),
     GetTasks,
+    GetTasksIn(Scope<'a>),
     GetWeights,
     WaitContainer(&'a ContainerId),
 }
@@ -75,6 +79,8 @@ pub enum Write<'a> {
 pub(crate) struct Encoded {
     pub name: &'static str,
     pub body: String,
+    /// What follows the API's path: nothing, or parameters.
+    pub query: String,
     pub header: Option<(&'static str, HeaderValue)>,
 }
 
@@ -89,6 +95,7 @@ impl Encoded {
         Self {
             name,
             body,
+            query: String::new(),
             header: None,
         }
     }
@@ -103,15 +110,19 @@ impl Read<'_> {
             Self::GetMaster => ("GET_MASTER", None),
             Self::GetOperations => ("GET_OPERATIONS", None),
             Self::GetQuota => ("GET_QUOTA", None),
-            Self::GetState => ("GET_STATE", None),
-            Self::GetTasks => ("GET_TASKS", None),
+            Self::GetState | Self::GetStateIn(_) => ("GET_STATE", None),
+            Self::GetTasks | Self::GetTasksIn(_) => ("GET_TASKS", None),
             Self::GetWeights => ("GET_WEIGHTS", None),
             Self::WaitContainer(id) => (
                 "WAIT_CONTAINER",
                 Some(json!({ "container_id": to_json(id) })),
             ),
         };
-        Encoded::new(name, arguments)
+        let mut call = Encoded::new(name, arguments);
+        if let Self::GetStateIn(scope) | Self::GetTasksIn(scope) = self {
+            call.query = scope.url("", &[]);
+        }
+        call
     }
 }
 

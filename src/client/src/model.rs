@@ -127,6 +127,9 @@ pub struct Framework<T = serde::de::IgnoredAny> {
     pub labels: Vec<Label>,
     #[serde(skip_serializing)]
     pub tasks: Vec<T>,
+    /// In a brief list, in place of `tasks`; the reader moves it there.
+    #[serde(skip_serializing)]
+    pub task_count: Option<usize>,
 }
 
 impl<T> Framework<T> {

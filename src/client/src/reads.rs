@@ -2,17 +2,20 @@
 
 use std::collections::HashSet;
 
-use libprocess::http::percent_encode;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 
 use crate::model::{
     Agent, AgentReport, AgentState, Flags, Framework, Leader, Metrics, SilentAgent, Task, Version,
 };
-use crate::{Failure, Kind, Server};
+use crate::{Failure, Kind, Scope, Server};
 
 pub const REGISTRY: &str = "/registrar(1)/registry";
+/// A limit that no list of tasks reaches.
+const ALL: &str = "1000000000";
+/// Leaves out the long fields of agents and frameworks. Apache Mesos ignores it.
+const BRIEF: (&str, Option<&str>) = ("brief", Some("true"));
 
 impl Server {
     pub async fn version(&self) -> Result<Version, Failure> {
@@ -51,16 +54,31 @@ impl Server {
 
     /// The registered agents and those that a new leader waits for: all, or the one with this ID.
     pub async fn admitted_agents(&self, id: Option<&str>) -> Result<Vec<Agent>, Failure> {
+        self.agents_at(Scope::default(), &[("slave_id", id)]).await
+    }
+
+    /// All admitted agents. Their reservations may be missing.
+    pub async fn brief_agents(&self) -> Result<Vec<Agent>, Failure> {
+        self.agents_at(Scope::default(), &[BRIEF]).await
+    }
+
+    /// At least the admitted agents that have a task in this scope.
+    pub async fn agents_in(&self, scope: Scope<'_>) -> Result<Vec<Agent>, Failure> {
+        self.agents_at(scope, &[("slave_id", scope.agent)]).await
+    }
+
+    async fn agents_at(
+        &self,
+        scope: Scope<'_>,
+        parameters: &[(&str, Option<&str>)],
+    ) -> Result<Vec<Agent>, Failure> {
         #[derive(Deserialize)]
         struct Listed {
             slaves: Vec<Agent>,
             #[serde(default)]
             recovered_slaves: Vec<Agent>,
         }
-        let only = id
-            .map(|id| format!("?slave_id={}", percent_encode(id)))
-            .unwrap_or_default();
-        let listed: Listed = self.get(&format!("/master/slaves{only}")).await?;
+        let listed: Listed = self.get(&scope.url("/master/slaves", parameters)).await?;
         let registered = listed.slaves.into_iter().map(Agent::registered);
         let mut agents: Vec<_> = registered.chain(listed.recovered_slaves).collect();
         agents.sort_by(|a, b| (&a.hostname, &a.id).cmp(&(&b.hostname, &b.id)));
@@ -121,13 +139,32 @@ impl Server {
     pub async fn frameworks<T: DeserializeOwned + Default>(
         &self,
     ) -> Result<Vec<Framework<T>>, Failure> {
+        self.frameworks_at("/master/frameworks").await
+    }
+
+    /// All frameworks, or the one with this ID. Their tasks are only counted.
+    pub async fn brief_frameworks(&self, id: Option<&str>) -> Result<Vec<Framework>, Failure> {
+        let url = Scope::default().url("/master/frameworks", &[BRIEF, ("framework_id", id)]);
+        let mut frameworks: Vec<Framework> = self.frameworks_at(&url).await?;
+        for framework in &mut frameworks {
+            if let Some(count) = framework.task_count.take() {
+                framework.tasks = vec![IgnoredAny; count];
+            }
+        }
+        Ok(frameworks)
+    }
+
+    async fn frameworks_at<T: DeserializeOwned + Default>(
+        &self,
+        url: &str,
+    ) -> Result<Vec<Framework<T>>, Failure> {
         #[derive(Deserialize)]
         struct Listed<F> {
             frameworks: Vec<F>,
             #[serde(default = "Vec::new")]
             completed_frameworks: Vec<F>,
         }
-        let mut listed: Listed<Framework<T>> = self.get("/master/frameworks").await?;
+        let mut listed: Listed<Framework<T>> = self.get(url).await?;
         listed
             .frameworks
             .sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
@@ -141,14 +178,34 @@ impl Server {
 
     /// Tasks, the newest last; without an ID all that the master remembers.
     pub async fn tasks(&self, id: Option<&str>) -> Result<Vec<Task>, Failure> {
+        self.tasks_at(Scope::default(), ("task_id", id), ALL).await
+    }
+
+    /// At least the tasks in this scope, the newest last.
+    pub async fn tasks_in(&self, scope: Scope<'_>) -> Result<Vec<Task>, Failure> {
+        self.tasks_at(scope, ("framework_id", scope.framework), ALL)
+            .await
+    }
+
+    /// Whether the master remembers any task.
+    pub async fn has_tasks(&self) -> Result<bool, Failure> {
+        let first = self.tasks_at(Scope::default(), ("task_id", None), "1");
+        Ok(!first.await?.is_empty())
+    }
+
+    /// `filter` is one that Apache Mesos has too.
+    async fn tasks_at(
+        &self,
+        scope: Scope<'_>,
+        filter: (&str, Option<&str>),
+        limit: &str,
+    ) -> Result<Vec<Task>, Failure> {
         #[derive(Deserialize)]
         struct Listed {
             tasks: Vec<Task>,
         }
-        let only = id
-            .map(|id| format!("&task_id={}", percent_encode(id)))
-            .unwrap_or_default();
-        let path = format!("/master/tasks?limit=1000000000&order=asc{only}");
+        let parameters = [("limit", Some(limit)), ("order", Some("asc")), filter];
+        let path = scope.url("/master/tasks", &parameters);
         Ok(self.get::<Listed>(&path).await?.tasks)
     }
 }

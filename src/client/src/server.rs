@@ -374,8 +374,9 @@ impl Server {
         if let Some((name, value)) = call.header {
             headers.insert(name, value);
         }
+        let path = self.api() + &call.query;
         let response = self
-            .exchange(effect, &self.api(), headers, call.body.into())
+            .exchange(effect, &path, headers, call.body.into())
             .await?;
         self.accepted(call.name, response).await
     }

@@ -9,16 +9,22 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::model::{Agent, ClusterState, Framework, Json, Label, Status, Task, TaskState};
-use crate::{Failure, Read, Server};
+use crate::{Failure, Read, Scope, Server};
 
 impl Server {
     /// GET_STATE of a master.
     pub async fn cluster_state(&self) -> Result<ClusterState, Failure> {
+        self.cluster_state_in(Scope::default()).await
+    }
+
+    /// With all frameworks and recovering agents.
+    pub async fn cluster_state_in(&self, scope: Scope<'_>) -> Result<ClusterState, Failure> {
         #[derive(Deserialize)]
         struct Response {
             get_state: Parts,
         }
-        let parts = self.query::<Response>(Read::GetState).await?.get_state;
+        let response: Response = self.query(Read::GetStateIn(scope)).await?;
+        let parts = response.get_state;
         let Agents {
             agents,
             recovered_agents,

@@ -36,6 +36,8 @@ mod starvation;
 mod work;
 mod workload;
 
+pub(crate) use observation::read_definition;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -8,6 +8,7 @@
 //! * [`answer`]: how the operator API's answers are written in either media type.
 //! * [`maintenance`]: the maintenance schedule and quota.
 //! * [`viewer`]: what of it one reader may see.
+//! * [`scope`]: what of it one reader asks for.
 //! * [`building`]: where they are built.
 //! * [`cache`]: what is kept of one for the next.
 //! * [`lists`]: how long lists are cached.
@@ -25,6 +26,7 @@ pub mod offer_constraints;
 pub mod operator;
 pub mod page;
 pub mod roles;
+pub mod scope;
 pub mod summary;
 pub mod tasks;
 pub mod viewer;

@@ -1,7 +1,7 @@
 //! A cluster as its leading master lists it.
 //!
-//! Start here. `names` decides what a typed name means, and `diagnosis` asks doctor. The other
-//! modules ask agents for what the master does not know.
+//! Start here. `names` decides what a typed name means, `part` reads only what concerns it, and
+//! `diagnosis` asks doctor. The other modules ask agents for what the master does not know.
 
 pub(super) mod diagnosis;
 pub(crate) mod explanation;
@@ -9,6 +9,7 @@ pub(super) mod forgotten;
 pub(super) mod launch_phase;
 pub(super) mod launch_time;
 pub(super) mod names;
+mod part;
 pub(super) mod reserved;
 
 use std::collections::{HashMap, HashSet};
@@ -98,7 +99,7 @@ impl Cluster {
 
     /// All frameworks, the completed ones last.
     pub async fn frameworks(&self) -> Result<Vec<Framework>, Failure> {
-        self.master.frameworks().await
+        self.master.brief_frameworks(None).await
     }
 
     /// The task that a typed name means. Of ended tasks with one id, that is the latest.

@@ -89,7 +89,11 @@ impl Noun {
     async fn names(self, options: &Options) -> Result<BTreeSet<String>, Failure> {
         let cluster = Cluster::find(options).await?;
         Ok(match self {
-            Self::Agent => current(&cluster.agents().await?, Named::name),
+            Self::Agent => {
+                let mut agents = cluster.master.brief_agents().await?;
+                agents.retain(|agent| !agent.pid.is_empty());
+                current(&agents, Named::name)
+            }
             Self::Framework => current(&cluster.frameworks().await?, Named::name),
             Self::Task => current(&cluster.master.tasks(None).await?, Named::id),
             Self::Service => {

@@ -29,7 +29,7 @@ pub(super) fn last_update_time(task: &Task) -> f64 {
 }
 
 /// Reads all but the statuses, in one pass over the encoded task. The cursor is at the statuses.
-pub(super) fn read_definition(task: &Task) -> (outcomes::Task<'_>, Fields<'_>) {
+pub(crate) fn read_definition(task: &Task) -> (outcomes::Task<'_>, Fields<'_>) {
     let mut fields = task.fields();
     let name = fields.string(task::NAME).unwrap_or_default();
     fields.below(task::STATUSES);

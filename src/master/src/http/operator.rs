@@ -24,6 +24,7 @@ use crate::shell::{Handle, PeerInput};
 use crate::subscribers::NewSubscriber;
 use crate::transport::Transport;
 use crate::views::operator::{self, Read};
+use crate::views::scope::Scope;
 use crate::views::viewer::Viewer;
 use crate::views::maintenance;
 
@@ -116,7 +117,7 @@ async fn answer(context: &Arc<Context>, call: MasterCall, accepted: ContentType,
             }),
             Err(refusal) => refusal,
         },
-        MasterCall::Read(part) => read(context, state, part, accepted, &asker).await,
+        MasterCall::Read(part) => read(context, state, part, accepted, &asker, request).await,
         MasterCall::GetWeights => message(accepted, weights(&state, &asker.viewer())),
         MasterCall::GetMaster => message(accepted, master(&state)),
         MasterCall::Subscribe => subscribe(&context.handle, request, accepted, &asker).await,
@@ -142,14 +143,18 @@ fn message(accepted: ContentType, answer: Answer) -> Response {
 }
 
 /// A part of the state, built away from the loop.
-async fn read(context: &Context, state: Arc<State>, read: Read, accepted: ContentType, asker: &Asker) -> Response {
+async fn read(context: &Context, state: Arc<State>, read: Read, accepted: ContentType, asker: &Asker, request: &Request) -> Response {
+    let scope = match read {
+        Read::State | Read::Tasks => Scope::new(&request.query),
+        _ => Scope::default(),
+    };
     let (viewer, handle, cache) = (asker.viewer(), context.handle.clone(), context.cache.clone());
-    let body = context.handle.bodies.body(format!("{read:?} {accepted:?} {:?}", asker.principal), move || {
+    let body = context.handle.bodies.body(format!("{read:?} {scope:?} {accepted:?} {:?}", asker.principal), move || {
         let state = handle.state_of_leader(state);
-        match accepted {
-            ContentType::Protobuf => operator::to_protobuf(read, &state, &viewer, &cache),
-            ContentType::Json | ContentType::RecordIo => operator::to_json(read, &state, &viewer, &cache),
-        }
+        scope.view(&state, &viewer, &cache, |state, cache| match accepted {
+            ContentType::Protobuf => operator::to_protobuf(read, state, &viewer, cache),
+            ContentType::Json | ContentType::RecordIo => operator::to_json(read, state, &viewer, cache),
+        })
     });
     match body.await {
         Ok(body) => Response::with_type(accepted.as_str(), body),

@@ -10,6 +10,7 @@ use master_core::State;
 use proto::json;
 
 use super::{Context, READONLY, after_recovery, base_of, leader_elsewhere, leading};
+use crate::views::scope::{Scope, is_brief};
 use crate::views::viewer::Viewer;
 use crate::views::{building, endpoints, offer_constraints, roles, summary, tasks};
 
@@ -23,12 +24,20 @@ const VIEWS: [(&str, &str, View); 6] = [
     ("/state-summary", "Agents and frameworks with counts of their tasks.", |state, viewer, context, _| {
         summary::state_summary(state, viewer, &context.cache, context.identity.cluster.as_deref())
     }),
-    ("/slaves", "The agents.", |state, viewer, context, request| endpoints::slaves(state, viewer, &context.cache, request.query.get("slave_id"))),
-    ("/frameworks", "The frameworks.", |state, viewer, context, request| {
-        endpoints::frameworks(state, viewer, &context.cache, request.query.get("framework_id"))
+    ("/slaves", "The agents.", |state, viewer, context, request| {
+        let query = &request.query;
+        Scope::new(query).view(state, viewer, &context.cache, |state, cache| {
+            endpoints::slaves(state, viewer, cache, query.get("slave_id"), is_brief(query))
+        })
     }),
-    ("/tasks", "The tasks, by the time of their first status.", |state, viewer, _, request| {
-        Bytes::from(tasks::tasks(&viewer.frameworks(state), &tasks::TasksQuery::new(|name| request.query.get(name)))).into()
+    ("/frameworks", "The frameworks.", |state, viewer, context, request| {
+        endpoints::frameworks(state, viewer, &context.cache, request.query.get("framework_id"), is_brief(&request.query))
+    }),
+    ("/tasks", "The tasks, by the time of their first status.", |state, viewer, context, request| {
+        let query = tasks::TasksQuery::new(|name| request.query.get(name));
+        Scope::new(&request.query).view(state, viewer, &context.cache, |state, _| {
+            Bytes::from(tasks::tasks(&viewer.frameworks(state), &query)).into()
+        })
     }),
     ("/roles", "The roles, with their weights and resources.", |state, viewer, _, _| Bytes::from(roles::roles(state, viewer)).into()),
 ];

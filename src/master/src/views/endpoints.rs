@@ -71,12 +71,9 @@ pub fn state(state: &State, viewer: &Viewer, cache: &Cache, identity: &Identity)
         if viewer.flags {
             o.object("flags", |o| daemon::reload::in_force(&identity.flags).iter().for_each(|(name, value)| o.field(name, value)));
         }
-        o.array("slaves", |a| match entities::cached_agents(state, viewer, cache) {
-            Some(agents) => agents.write(a, Some(page), |_| true),
-            None => state.agents.values().for_each(|agent| a.object(|o| entities::agent_fields(o, agent, viewer))),
-        });
+        o.array("slaves", |a| brief_agents(a, page, state, viewer, cache));
         o.array("recovered_slaves", |a| recovered(a, state, None));
-        frameworks_of(o, page, state, viewer, cache, None);
+        frameworks_of(o, state, viewer, None, |o, one| entities::framework(o, page, one, state, viewer, cache));
         o.array("orphan_tasks", |_| {});
         o.array("unregistered_frameworks", |_| {});
     })
@@ -87,6 +84,13 @@ pub fn room(state: &State) -> usize {
     state.agents.len() * 2048
 }
 
+fn brief_agents(a: &mut Array<'_>, page: &mut Page, state: &State, viewer: &Viewer, cache: &Cache) {
+    match entities::cached_agents(state, viewer, cache) {
+        Some(agents) => agents.write(a, Some(page), |_| true),
+        None => state.agents.values().for_each(|agent| a.object(|o| entities::agent_fields(o, agent, viewer))),
+    }
+}
+
 fn recovered(a: &mut Array<'_>, state: &State, only: Option<&str>) {
     for (id, info) in &state.recovered_agents {
         if only.is_none_or(|only| only == id.as_str()) {
@@ -95,10 +99,16 @@ fn recovered(a: &mut Array<'_>, state: &State, only: Option<&str>) {
     }
 }
 
-fn frameworks_of(o: &mut Object<'_>, page: &mut Page, state: &State, viewer: &Viewer, cache: &Cache, only: Option<&str>) {
+fn frameworks_of(
+    o: &mut Object<'_>,
+    state: &State,
+    viewer: &Viewer,
+    only: Option<&str>,
+    mut print: impl FnMut(&mut Object<'_>, &Framework),
+) {
     let mut write = |a: &mut Array<'_>, framework: &Framework| {
         if only.is_none_or(|only| only == framework.id.as_str()) && viewer.sees_framework(&framework.info) {
-            a.object(|o| entities::framework(o, page, framework, state, viewer, cache));
+            a.object(|o| print(o, framework));
         }
     };
     o.array("frameworks", |a| state.frameworks.values().for_each(|framework| write(a, framework)));
@@ -106,25 +116,31 @@ fn frameworks_of(o: &mut Object<'_>, page: &mut Page, state: &State, viewer: &Vi
 }
 
 /// The body of `/frameworks`, all or one.
-pub fn frameworks(state: &State, viewer: &Viewer, cache: &Cache, only: Option<&str>) -> Parts {
+pub fn frameworks(state: &State, viewer: &Viewer, cache: &Cache, only: Option<&str>, is_brief: bool) -> Parts {
     Page::object(cache, room(state), |o, page| {
-        frameworks_of(o, page, state, viewer, cache, only);
+        frameworks_of(o, state, viewer, only, |o, framework| match is_brief {
+            true => entities::brief_framework(o, framework, viewer),
+            false => entities::framework(o, page, framework, state, viewer, cache),
+        });
         o.array("unregistered_frameworks", |_| {});
     })
 }
 
 /// The body of `/slaves`, all or one.
-pub fn slaves(state: &State, viewer: &Viewer, cache: &Cache, only: Option<&str>) -> Parts {
+pub fn slaves(state: &State, viewer: &Viewer, cache: &Cache, only: Option<&str>, is_brief: bool) -> Parts {
     let print = |out: &mut String, agent: &Arc<Agent>| {
         write_object(out, |o| {
             entities::agent_fields(o, agent, viewer);
-            entities::agent_resources_in_full(o, agent, viewer);
+            if !is_brief {
+                entities::agent_resources_in_full(o, agent, viewer);
+            }
         });
     };
     Page::object(cache, 0, |o, page| {
         let all = state.agents.values();
         match only {
             Some(id) => o.array("slaves", |a| state.agents.get(id).into_iter().for_each(|agent| a.written(|out| print(out, agent)))),
+            None if is_brief => o.array("slaves", |a| brief_agents(a, page, state, viewer, cache)),
             None if viewer.sees_all_roles() => {
                 let agents = cache.full_agents.serialize(("slaves", None), all.map(|agent| (agent, &())), &mut |out, (agent, ())| print(out, agent));
                 o.array("slaves", |a| agents.write(a, Some(page), |_| true));

@@ -159,8 +159,18 @@ pub fn framework_summary(o: &mut Object<'_>, framework: &Framework) {
     o.field("recovered", &framework.recovered());
 }
 
-/// A framework as in `/state` and `/frameworks`.
-pub fn framework(o: &mut Object<'_>, page: &mut Page, framework: &Framework, state: &State, viewer: &Viewer, cache: &Cache) {
+/// A framework with the number of its tasks in place of its lists.
+pub fn brief_framework(o: &mut Object<'_>, framework: &Framework, viewer: &Viewer) {
+    framework_head(o, framework);
+    let shown = framework.tasks.values().filter(|task| viewer.sees_task(task, &framework.info));
+    o.field("task_count", &(shown.count() as u64));
+    if let Some(list) = &framework.info.labels {
+        labels(o, list);
+    }
+}
+
+/// The keys of a framework that precede its lists.
+fn framework_head(o: &mut Object<'_>, framework: &Framework) {
     framework_summary(o, framework);
     let info = &framework.info;
     o.field("user", &info.user);
@@ -183,6 +193,12 @@ pub fn framework(o: &mut Object<'_>, page: &mut Page, framework: &Framework, sta
         #[allow(deprecated)]
         o.field("role", info.role());
     }
+}
+
+/// A framework as in `/state` and `/frameworks`.
+pub fn framework(o: &mut Object<'_>, page: &mut Page, framework: &Framework, state: &State, viewer: &Viewer, cache: &Cache) {
+    framework_head(o, framework);
+    let info = &framework.info;
     let mut tasks = |name, tasks: &mut dyn Iterator<Item = &Arc<Task>>| {
         let (items, shown) = (tasks.map(|task| (task, &())), |task: &Task| viewer.sees_task(task, info));
         let list = cache.tasks.serialize((name, Some(&framework.id)), items, &mut |out, (t, ())| write_object(out, |o| task(o, t)));

@@ -163,7 +163,7 @@ impl Query {
             )));
         }
         if let Some(agent) = &mut self.agent {
-            *agent = names::find(&cluster.all_agents().await?, agent)?.id.clone();
+            *agent = cluster.find_agent(agent).await?.id;
         }
         Ok(())
     }

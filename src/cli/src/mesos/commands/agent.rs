@@ -2,8 +2,9 @@
 
 use super::drain::{self, Drain, Selection, Target, Undrain, Wait};
 use crate::mesos::Failure;
+use crate::mesos::client::Scope;
 use crate::mesos::cluster::Cluster;
-use crate::mesos::cluster::names;
+use crate::mesos::cluster::names::Prefix;
 use crate::mesos::files::{Extent, Remote, Route};
 use crate::mesos::output::plan::{BRIEF, Touched};
 use crate::mesos::output::table::Table;
@@ -74,8 +75,7 @@ impl Command {
                 extent,
                 route,
             } => {
-                let agents = cluster.all_agents().await?;
-                let id = &names::find(&agents, &agent)?.id;
+                let id = &cluster.find_agent(&agent).await?.id;
                 Remote::on_agent(cluster, id, "/slave/log".to_owned(), route)
                     .await?
                     .print_log(extent)
@@ -96,7 +96,7 @@ async fn list(cluster: &Cluster, all: bool) -> Result<String, Failure> {
     if cluster.format.is_piped_table() && !all {
         return list_as_upstream(cluster).await;
     }
-    let mut agents = cluster.master.admitted_agents(None).await?;
+    let mut agents = cluster.master.brief_agents().await?;
     if all {
         agents.extend(cluster.master.removed_agents().await?);
     }
@@ -132,7 +132,8 @@ async fn list(cluster: &Cluster, all: bool) -> Result<String, Failure> {
 }
 
 async fn list_as_upstream(cluster: &Cluster) -> Result<String, Failure> {
-    let agents = cluster.agents().await?;
+    let mut agents = cluster.master.brief_agents().await?;
+    agents.retain(|agent| !agent.pid.is_empty());
     if agents.is_empty() {
         return Ok("The cluster does not have any agents.\n".to_owned());
     }
@@ -145,8 +146,9 @@ async fn list_as_upstream(cluster: &Cluster) -> Result<String, Failure> {
 }
 
 async fn show(cluster: &Cluster, typed: &str) -> Result<(), Failure> {
-    let snapshot = cluster.snapshot().await?;
-    let agent = names::find(&snapshot.agents, typed)?;
+    let id = cluster.find_agent(typed).await?.id;
+    let snapshot = cluster.snapshot_of(Scope::agent(&id)).await?;
+    let agent = Prefix::Refuse.find(&snapshot.agents, &id)?;
     let held = Touched::agents(&snapshot, &[agent]);
     if cluster.format == Format::Json {
         return held.print_json(agent);

@@ -243,7 +243,7 @@ impl Query {
             self.framework = Some(names::find(&cluster.frameworks().await?, typed)?.id.clone());
         }
         if let Some(typed) = &self.agent {
-            self.agent = Some(names::find(&cluster.all_agents().await?, typed)?.id.clone());
+            self.agent = Some(cluster.find_agent(typed).await?.id);
         }
         if let Some(prefix) = &self.task {
             let tasks = cluster.master.tasks(None).await?;

@@ -3,10 +3,10 @@
 use outcomes::version::GROUP_LABEL;
 
 use crate::mesos::Failure;
-use crate::mesos::client::Write;
+use crate::mesos::client::{Scope, Write};
 use crate::mesos::cluster::names::{self, Named as _};
 use crate::mesos::cluster::reserved;
-use crate::mesos::cluster::{Cluster, Snapshot};
+use crate::mesos::cluster::{Cluster, Snapshot, add_names};
 use crate::mesos::model::{Framework, name_and_id};
 use crate::mesos::output::note;
 use crate::mesos::output::plan::{BRIEF, Preview, Touched};
@@ -106,9 +106,23 @@ fn held<'a>(snapshot: &'a Snapshot, framework: &'a Framework) -> Touched<'a> {
     }
 }
 
+/// It has all agents, because any of them can have a reservation of the framework's roles.
+async fn snapshot_of(cluster: &Cluster, framework: &Framework) -> Result<Snapshot, Failure> {
+    let tasks = cluster.master.tasks_in(Scope::framework(&framework.id));
+    let (agents, mut tasks) = tokio::try_join!(cluster.all_agents(), tasks)?;
+    let frameworks = vec![framework.clone()];
+    add_names(&mut tasks, &agents, &frameworks);
+    Ok(Snapshot {
+        agents,
+        frameworks,
+        tasks,
+    })
+}
+
 async fn show(cluster: &Cluster, typed: &str) -> Result<(), Failure> {
-    let snapshot = cluster.snapshot().await?;
-    let framework = names::find(&snapshot.frameworks, typed)?;
+    let frameworks = cluster.frameworks().await?;
+    let framework = names::find(&frameworks, typed)?;
+    let snapshot = snapshot_of(cluster, framework).await?;
     let mut held = held(&snapshot, framework);
     held.frameworks.clear();
     if cluster.format == Format::Json {
@@ -138,14 +152,15 @@ async fn show(cluster: &Cluster, typed: &str) -> Result<(), Failure> {
 }
 
 async fn teardown(cluster: &Cluster, typed: &str, preview: Preview) -> Result<(), Failure> {
-    let snapshot = cluster.snapshot().await?;
-    let framework = preview.find(&snapshot.frameworks, typed)?;
+    let frameworks = cluster.frameworks().await?;
+    let framework = preview.find(&frameworks, typed)?;
     let name = name_and_id(&framework.name, &framework.id);
     if !framework.is_current() {
         return cluster
             .format
             .done(&format!("Framework {name} has already completed."));
     }
+    let snapshot = snapshot_of(cluster, framework).await?;
     let change = format!("Tear down framework {name}: its tasks are killed; reservations stay.");
     if !preview.confirms(&change, &held(&snapshot, framework), cluster.format)? {
         return Ok(());

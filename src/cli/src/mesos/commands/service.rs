@@ -18,6 +18,7 @@ use serde::Serialize;
 
 use self::addresses::Address;
 use super::task;
+use crate::mesos::client::Scope;
 use crate::mesos::cluster::names::{self, Named};
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{AgentState, Task, name_and_id, name_or};
@@ -156,6 +157,11 @@ impl Service {
         }
     }
 
+    /// Whether `typed` is its whole name or ID, and [`scope_of`] therefore has all its tasks.
+    fn is_exactly(&self, typed: &str) -> bool {
+        scope_of(typed).service == Some(self.name()) && [self.name(), self.id()].contains(&typed)
+    }
+
     fn is_current_service(&self) -> bool {
         self.is_current() && !self.summary.declared_job
     }
@@ -187,7 +193,7 @@ impl Command {
             } => {
                 let cluster = &Cluster::find(options).await?;
                 let list = async |cluster: &Cluster| {
-                    let (mut services, _) = read(cluster, framework.as_deref()).await?;
+                    let (mut services, _) = read(cluster, framework.as_deref(), None).await?;
                     services.retain(|service| all || service.is_current_service());
                     cluster.format.text(&services, &table(&services, all))
                 };
@@ -228,17 +234,22 @@ impl Command {
     }
 }
 
+/// The services with this name, in all frameworks. Their state depends on no other task.
+fn scope_of(typed: &str) -> Scope<'_> {
+    Scope::service(typed.rsplit_once('@').map_or(typed, |(name, _)| name))
+}
+
 /// Only the v1 API says why a task ended, and it may need credentials that the other endpoints do not.
-async fn state(cluster: &Cluster) -> Result<Snapshot, Failure> {
-    match cluster.master.cluster_state().await {
+/// Its refusal is returned too.
+async fn state(
+    cluster: &Cluster,
+    scope: Scope<'_>,
+) -> Result<(Snapshot, Option<Failure>), Failure> {
+    match cluster.master.cluster_state_in(scope).await {
         Err(failure) if failure.kind == Kind::Denied => {
-            let snapshot = cluster.snapshot().await?;
-            note(&format!(
-                "Warning: replicas that a drain has stopped are not reported as missing. {failure}"
-            ));
-            Ok(snapshot)
+            Ok((cluster.snapshot_of(scope).await?, Some(failure)))
         }
-        state => state,
+        state => Ok((state?, None)),
     }
 }
 
@@ -250,13 +261,45 @@ fn recovering_agents(state: &Snapshot) -> usize {
         .count()
 }
 
-/// The services, and the number of [`recovering_agents`].
+/// One reading of the services.
+struct Listed {
+    services: Vec<Service>,
+    recovering_agents: usize,
+    refusal: Option<Failure>,
+}
+
+/// The services, and the number of [`recovering_agents`]. If `typed` is a whole name or ID, only
+/// the services with that name are read.
 async fn read(
     cluster: &Cluster,
     framework: Option<&str>,
+    typed: Option<&str>,
 ) -> Result<(Vec<Service>, usize), Failure> {
+    let scope = typed.map(scope_of).unwrap_or_default();
+    let mut listed = read_in(cluster, framework, scope).await?;
+    if typed.is_some_and(|typed| !listed.services.iter().any(|one| one.is_exactly(typed))) {
+        listed = read_in(cluster, framework, Scope::default()).await?;
+    }
+
+    if let Some(failure) = listed.refusal {
+        note(&format!(
+            "Warning: replicas that a drain has stopped are not reported as missing. {failure}"
+        ));
+    }
+    let mut summaries = listed.services.iter().map(|one| &one.summary);
+    if listed.recovering_agents > 0 && summaries.any(|one| one.wanted > Some(one.replicas)) {
+        note("Warning: replicas on agents that have not reregistered are not counted.");
+    }
+    Ok((listed.services, listed.recovering_agents))
+}
+
+async fn read_in(
+    cluster: &Cluster,
+    framework: Option<&str>,
+    scope: Scope<'_>,
+) -> Result<Listed, Failure> {
     let time = cluster.master.leader_time().await?;
-    let mut state = state(cluster).await?;
+    let (mut state, refusal) = state(cluster, scope).await?;
     cluster.master.mark_disconnected(&mut state.agents).await?;
     let mut services = outcomes::services(&Observation {
         time,
@@ -266,18 +309,15 @@ async fn read(
         let framework = names::find(&state.frameworks, typed)?;
         services.retain(|service| service.framework_id == framework.id);
     }
-
-    let is_short = services.iter().any(|one| one.wanted > Some(one.replicas));
-    let recovering = recovering_agents(&state);
-    if is_short && recovering > 0 {
-        note("Warning: replicas on agents that have not reregistered are not counted.");
-    }
+    // The frameworks also declare other services, whose tasks were not read.
+    services.retain(|service| scope.service.is_none_or(|name| name == service.name));
 
     services.sort_by(|a, b| (&a.name, &a.framework_name).cmp(&(&b.name, &b.framework_name)));
-    Ok((
-        services.into_iter().map(Service::from).collect(),
-        recovering,
-    ))
+    Ok(Listed {
+        services: services.into_iter().map(Service::from).collect(),
+        recovering_agents: recovering_agents(&state),
+        refusal,
+    })
 }
 
 /// With `has_jobs`, it has the time that tells the runs of a job apart.
@@ -336,11 +376,15 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
         ended_tasks: Vec<&'a Task>,
     }
 
-    let (mut services, recovering_before) = read(cluster, framework).await?;
+    let (mut services, recovering_before) = read(cluster, framework, Some(typed)).await?;
     hide_namesake_jobs(&mut services, typed);
     let service = names::find(&services, typed)?;
     let summary = &service.summary;
-    let mut snapshot = cluster.snapshot().await?;
+    let scope = Scope {
+        service: Some(&summary.name),
+        ..Scope::framework(&summary.framework_id)
+    };
+    let mut snapshot = cluster.snapshot_of(scope).await?;
     (cluster.master.mark_disconnected(&mut snapshot.agents)).await?;
     mark_out_of_contact(&mut snapshot);
     let (tasks, mut ended_tasks): (Vec<_>, Vec<_>) = snapshot

@@ -9,6 +9,7 @@ mod session;
 use std::fmt::Display;
 
 use crate::mesos::Failure;
+use crate::mesos::client::Scope;
 use crate::mesos::cluster::launch_phase;
 use crate::mesos::cluster::names::{self, Named as _};
 use crate::mesos::cluster::{Cluster, Snapshot};
@@ -252,27 +253,38 @@ pub async fn choose_replica(
 
 async fn list(cluster: &Cluster, filter: &Filter) -> Result<String, Failure> {
     let piped = cluster.format.is_piped_table();
+    let agent = match &filter.agent {
+        Some(typed) => Some(cluster.find_agent(typed).await?.id),
+        None => None,
+    };
+    let framework = match &filter.framework {
+        Some(typed) => Some(names::find(&cluster.frameworks().await?, typed)?.id.clone()),
+        None => None,
+    };
+    let scope = Scope {
+        agent: agent.as_deref(),
+        framework: framework.as_deref(),
+        ..Scope::default()
+    };
     let Snapshot {
-        agents,
-        frameworks,
-        mut tasks,
-    } = if piped && filter.agent.is_none() && filter.framework.is_none() {
+        agents, mut tasks, ..
+    } = if piped {
         Snapshot {
             agents: Vec::new(),
             frameworks: Vec::new(),
-            tasks: cluster.master.tasks(None).await?,
+            tasks: cluster.master.tasks_in(scope).await?,
         }
     } else {
-        cluster.snapshot().await?
+        cluster.snapshot_of(scope).await?
     };
-    let none_at_all = tasks.is_empty();
-    if let Some(typed) = &filter.agent {
-        let agent = names::find(&agents, typed)?;
-        tasks.retain(|task| task.slave_id == agent.id);
+    let is_whole = scope == Scope::default();
+    let none_at_all =
+        piped && tasks.is_empty() && (is_whole || !cluster.master.has_tasks().await?);
+    if let Some(id) = &agent {
+        tasks.retain(|task| task.slave_id == *id);
     }
-    if let Some(typed) = &filter.framework {
-        let framework = names::find(&frameworks, typed)?;
-        tasks.retain(|task| task.framework_id == framework.id);
+    if let Some(id) = &framework {
+        tasks.retain(|task| task.framework_id == *id);
     }
     if let Some(text) = &filter.text {
         tasks.retain(|task| task.id.contains(text) || task.name.contains(text));

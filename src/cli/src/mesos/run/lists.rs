@@ -14,12 +14,12 @@ const APIS: [&str; 2] = ["/api/v1/scheduler", "/api/v1"];
 
 /// Fails as [`Kind::Unreachable`] if the lists cannot be trusted yet.
 pub async fn read_once(master: &Server) -> Result<Lists, Failure> {
-    let mut agents = master.admitted_agents(None).await?;
+    let mut agents = master.brief_agents().await?;
     let has_registry =
         agents.is_empty() && api_status(master).await? == StatusCode::METHOD_NOT_ALLOWED;
     if has_registry {
         // The recovery may have ended since the first list.
-        agents = master.admitted_agents(None).await?;
+        agents = master.brief_agents().await?;
     }
     let frameworks = master.get("/master/frameworks").await?;
     master.mark_disconnected(&mut agents).await?;

@@ -7,7 +7,8 @@ use outcomes::update::{STABLE_SECONDS, STALLED_SECONDS};
 use outcomes::version::PULL_LABEL;
 use outcomes::{Condition, Observation, UpdateState};
 
-use super::{Service, advice, stored_image};
+use super::{Service, advice, scope_of, stored_image};
+use crate::mesos::client::Scope;
 use crate::mesos::cluster::names::Prefix;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::output::{escaped, note};
@@ -145,7 +146,7 @@ pub async fn wait(
     let mut printed = String::new();
     loop {
         let asked = Instant::now();
-        let (time, state) = match read(cluster).await {
+        let (time, state) = match read(cluster, typed, framework).await {
             Ok(read) => read,
             Err(failure) => {
                 cluster.recover(failure).await?;
@@ -199,9 +200,22 @@ pub async fn at_most<T>(
     })
 }
 
-async fn read(cluster: &Cluster) -> Result<(f64, Snapshot), Failure> {
+/// Reads the whole cluster only while the service is missing, for the names that may be meant.
+async fn read(
+    cluster: &Cluster,
+    typed: &str,
+    framework: Option<&str>,
+) -> Result<(f64, Snapshot), Failure> {
+    let (time, state) = read_in(cluster, scope_of(typed)).await?;
+    match find(time, &state, typed, framework) {
+        Ok((service, _)) if service.is_exactly(typed) => Ok((time, state)),
+        _ => read_in(cluster, Scope::default()).await,
+    }
+}
+
+async fn read_in(cluster: &Cluster, scope: Scope<'_>) -> Result<(f64, Snapshot), Failure> {
     let time = cluster.master.leader_time().await?;
-    let mut state = cluster.snapshot().await?;
+    let mut state = cluster.snapshot_of(scope).await?;
     cluster.master.mark_disconnected(&mut state.agents).await?;
     Ok((time, state))
 }

@@ -5,7 +5,7 @@ use proto::mesos::v1::{self, TaskStatus};
 use serde::{Deserialize, Serialize};
 
 use super::health_check;
-use crate::mesos::client::Read;
+use crate::mesos::client::{Read, Scope};
 use crate::mesos::cluster::launch_phase;
 use crate::mesos::cluster::launch_time::{self, LaunchTime};
 use crate::mesos::cluster::names::Named as _;
@@ -112,7 +112,7 @@ pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(),
             }
             Ok(admitted)
         },
-        cluster.frameworks(),
+        cluster.master.brief_frameworks(Some(&task.framework_id)),
         history(cluster, &task)
     )?;
     add_names(std::slice::from_mut(&mut task), &agents, &frameworks);
@@ -226,7 +226,11 @@ fn print(life: &Life) -> Result<(), Failure> {
 
 /// Only the v1 API has reasons and messages.
 async fn history(cluster: &Cluster, task: &Task) -> Result<Vec<Step>, Failure> {
-    let listed = match cluster.ask(Read::GetTasks).await {
+    let scope = Scope {
+        task: Some(&task.id),
+        ..Scope::framework(&task.framework_id)
+    };
+    let listed = match cluster.ask(Read::GetTasksIn(scope)).await {
         Err(failure) if failure.kind == Kind::Denied => {
             note(&failure.and("Reasons and messages are left out").to_string());
             None

@@ -106,7 +106,7 @@ async fn user_of(cluster: &Cluster, task: &model::Task) -> Option<String> {
     if task.user.is_some() {
         return task.user.clone();
     }
-    let frameworks = cluster.frameworks().await.ok()?;
+    let frameworks = cluster.master.brief_frameworks(Some(&task.framework_id)).await.ok()?;
     frameworks.into_iter().find(|framework| framework.id == task.framework_id).map(|framework| framework.user)
 }
 
