@@ -4,10 +4,10 @@
 
 use std::cell::RefCell;
 use std::io::Write as _;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::mesos::cluster::Cluster;
@@ -29,7 +29,7 @@ const HEAD_LENGTH: usize = 1 << 16;
 pub struct Streams {
     shows_executor_log: bool,
     has_started: bool,
-    has_ended: Arc<AtomicBool>,
+    has_ended: watch::Sender<bool>,
     stderr_head: Arc<Mutex<Vec<u8>>>,
     threads: JoinSet<Result<(), Failure>>,
 }
@@ -39,7 +39,7 @@ impl Streams {
         Self {
             shows_executor_log,
             has_started: false,
-            has_ended: Arc::default(),
+            has_ended: watch::Sender::new(false),
             stderr_head: Arc::default(),
             threads: JoinSet::new(),
         }
@@ -83,7 +83,7 @@ impl Streams {
 
     /// Makes the copies stop at the present end of their files.
     pub fn finish(&self) {
-        self.has_ended.store(true, Ordering::SeqCst);
+        self.has_ended.send_replace(true);
     }
 
     /// `None` when no copy is running. Safe to cancel.
@@ -102,7 +102,7 @@ impl Streams {
 struct Source {
     cluster: Cluster,
     task: model::Task,
-    has_ended: Arc<AtomicBool>,
+    has_ended: watch::Sender<bool>,
 }
 
 impl Source {
@@ -134,7 +134,7 @@ impl Source {
         let mut deadline = None;
         let mut has_reported = false;
         loop {
-            if self.has_ended.load(Ordering::SeqCst) {
+            if *self.has_ended.borrow() {
                 deadline.get_or_insert(Instant::now() + LAST_READ_TIMEOUT);
             }
             refresh_leader(&mut self.cluster).await;
@@ -153,8 +153,17 @@ impl Source {
             if failure.kind == Kind::Unreachable && !std::mem::replace(&mut has_reported, true) {
                 note(&format!("Waiting for the task's {file}. {failure}"));
             }
-            tokio::time::sleep(RETRY_INTERVAL).await;
+            match deadline {
+                Some(_) => tokio::time::sleep(RETRY_INTERVAL).await,
+                None => self.await_end(RETRY_INTERVAL).await,
+            }
         }
+    }
+
+    /// Returns when the task has ended, or after `limit`.
+    async fn await_end(&self, limit: Duration) {
+        let mut has_ended = self.has_ended.subscribe();
+        drop(tokio::time::timeout(limit, has_ended.wait_for(|ended| *ended)).await);
     }
 
     /// Copies from `cursor` until the task has ended or a read fails.
@@ -170,9 +179,9 @@ impl Source {
             Some(cursor) => cursor,
             None => cursor.insert(Cursor::oldest(&remote).await?),
         };
-        while !self.has_ended.load(Ordering::SeqCst) {
+        while !*self.has_ended.borrow() {
             cursor.catch_up(&remote, &mut write).await?;
-            tokio::time::sleep(INTERVAL).await;
+            self.await_end(INTERVAL).await;
             idle();
         }
         cursor.catch_up(&remote, &mut write).await?;
