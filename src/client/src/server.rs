@@ -56,6 +56,8 @@ pub struct Server {
     /// An address and its advertised host name, which the certificate may have in its place.
     hostname: Option<(String, String)>,
     is_password_on_demand: bool,
+    /// See [`Server::on_one_connection`].
+    kept: Option<Arc<Mutex<Option<Connection>>>>,
 }
 
 impl std::fmt::Display for Server {
@@ -74,6 +76,7 @@ impl Server {
             access,
             hostname: None,
             is_password_on_demand: false,
+            kept: None,
         }
     }
 
@@ -88,6 +91,23 @@ impl Server {
     pub fn with_password_on_demand(mut self) -> Self {
         self.is_password_on_demand = true;
         self
+    }
+
+    /// Its requests share a connection, which is closed with its last clone.
+    ///
+    /// Only for a series of reads whose responses are read at once: a stream would block the rest.
+    pub fn on_one_connection(&self) -> Self {
+        Self {
+            kept: Some(Arc::default()),
+            ..self.clone()
+        }
+    }
+
+    /// Stores `next` for the next request, and returns the stored connection if it is still open.
+    fn swap_kept(&self, next: Option<Connection>) -> Option<Connection> {
+        let kept = self.kept.as_ref()?;
+        let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
+        std::mem::replace(&mut *kept, next).filter(|connection| !connection.is_closed())
     }
 
     pub(crate) fn kind(&self) -> &str {
@@ -233,10 +253,13 @@ impl Server {
         let deadline = Instant::now() + self.access.timeout.unwrap_or(CONNECT_TIMEOUT);
         let (limit, mut redirects) = (self.response_timeout(), 0);
         loop {
-            let connection = self.connect().await.map_err(|failure| match redirects {
-                0 => failure,
-                _ => failure.and("Another master names it as the leader"),
-            })?;
+            let connection = match self.swap_kept(None) {
+                Some(connection) => connection,
+                None => self.connect().await.map_err(|failure| match redirects {
+                    0 => failure,
+                    _ => failure.and("Another master names it as the leader"),
+                })?,
+            };
             let response = timeout(
                 limit,
                 connection.request(method.clone(), path, headers.clone(), body.clone()),
@@ -264,7 +287,10 @@ impl Server {
                         leader.to_owned();
                     redirects += 1;
                 }
-                _ => return Ok(response),
+                _ => {
+                    self.swap_kept(Some(connection));
+                    return Ok(response);
+                }
             }
         }
     }
@@ -340,10 +366,21 @@ impl Server {
 
     /// The body of a successful GET. `what` names the request in a failure.
     pub async fn read_as(&self, what: &str, path: &str) -> Result<Vec<u8>, Failure> {
-        self.with_retries(
-            |server| async move { server.body(server.open_once(what, path).await?).await },
-        )
-        .await
+        Ok(self.read_with_headers(what, path).await?.1)
+    }
+
+    /// Like [`Server::read_as`], with the response's headers.
+    pub async fn read_with_headers(
+        &self,
+        what: &str,
+        path: &str,
+    ) -> Result<(HeaderMap, Vec<u8>), Failure> {
+        let attempt = |server: Self| async move {
+            let mut response = server.open_once(what, path).await?;
+            let headers = std::mem::take(&mut response.headers);
+            Ok((headers, server.body(response).await?))
+        };
+        self.with_retries(attempt).await
     }
 
     pub async fn read(&self, path: &str) -> Result<Vec<u8>, Failure> {

@@ -21,8 +21,8 @@ use super::{Failure, Kind};
 
 /// How often a followed file is asked for more.
 pub const INTERVAL: Duration = Duration::from_millis(500);
-/// The most that a daemon returns at once.
-const PIECE: u64 = 1 << 16;
+/// The most that a daemon returns at once. Apache Mesos and the master's proxy return less.
+const PIECE: u64 = 1 << 20;
 /// How long an agent may take to accept a connection before the master is asked instead.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const PROXY: &str = "/master/agent-proxy";
@@ -174,6 +174,14 @@ impl Remote {
         }
     }
 
+    /// For a series of reads. A follower that waits holds no connection, as there can be thousands.
+    fn on_one_connection(&self) -> Self {
+        Self {
+            server: self.server.on_one_connection(),
+            ..self.clone()
+        }
+    }
+
     fn url(&self, verb: &str, query: &str) -> String {
         let query = format!("path={}{query}", percent_encode(&self.path));
         match self.behind.as_deref().map(percent_encode) {
@@ -193,21 +201,42 @@ impl Remote {
         self.server.parse(&self.fetch("browse", "").await?)
     }
 
-    async fn piece(&self, query: &str) -> Result<Piece, Failure> {
-        let body = self.fetch("read", query).await?;
-        serde_json::from_slice(&body).map_err(|error| self.server.malformed(error))
+    fn parse_piece(&self, body: &[u8]) -> Result<Piece, Failure> {
+        serde_json::from_slice(body).map_err(|error| self.server.malformed(error))
     }
 
     pub async fn size(&self) -> Result<u64, Failure> {
-        Ok(self.piece("&offset=-1").await?.offset)
+        let body = self.fetch("read", "&offset=-1").await?;
+        Ok(self.parse_piece(&body)?.offset)
     }
 
     /// Up to `length` bytes.
     pub async fn read(&self, offset: u64, length: u64) -> Result<Vec<u8>, Failure> {
-        Ok(self
-            .piece(&format!("&offset={offset}&length={length}"))
-            .await?
-            .data)
+        let url = self.url(
+            "read",
+            &format!("&offset={offset}&length={length}&raw=true"),
+        );
+        let (headers, body) = self.server.read_with_headers(&self.path, &url).await?;
+        // Apache Mesos ignores `raw`.
+        match headers.get("Content-Type") {
+            Some(kind) if kind == "application/octet-stream" => Ok(body),
+            _ => Ok(self.parse_piece(&body)?.data),
+        }
+    }
+
+    /// The bytes from `start` to `end`, or to the end of a file that is shorter.
+    async fn read_range(&self, start: u64, end: u64) -> Result<Vec<u8>, Failure> {
+        let mut bytes = Vec::new();
+        let mut offset = start;
+        while offset < end {
+            let piece = self.read(offset, end - offset).await?;
+            if piece.is_empty() {
+                break;
+            }
+            offset += piece.len() as u64;
+            bytes.extend(piece);
+        }
+        Ok(bytes)
     }
 
     /// Prints the whole file, and returns its length.

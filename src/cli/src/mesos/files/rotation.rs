@@ -9,6 +9,8 @@ use crate::mesos::{Failure, Kind};
 
 /// How many bytes identify a position.
 const OVERLAP: usize = 1024;
+/// The first step back from the end of a log. Most users want only a few lines.
+const FIRST_STEP: u64 = 1 << 16;
 
 #[derive(Default)]
 pub struct Cursor {
@@ -91,8 +93,9 @@ impl Cursor {
 
     /// Where the last `lines` lines begin. A line can span two generations.
     pub async fn before_last(log: &Remote, mut lines: usize) -> Result<Self, Failure> {
+        let log = &log.on_one_connection();
         let (mut generation, mut end) = (0, log.size().await?);
-        let mut is_last_piece = true;
+        let (mut is_last_piece, mut step) = (true, FIRST_STEP);
         while lines > 0 {
             if end == 0 {
                 let Some(size) = optional(log.generation(generation + 1).size().await)? else {
@@ -101,8 +104,9 @@ impl Cursor {
                 (generation, end) = (generation + 1, size);
                 continue;
             }
-            let start = end.saturating_sub(PIECE);
-            let mut data = log.generation(generation).read(start, end - start).await?;
+            let start = end.saturating_sub(step);
+            step = (step * 2).min(PIECE);
+            let mut data = log.generation(generation).read_range(start, end).await?;
             // A line break at the very end begins no line.
             if std::mem::take(&mut is_last_piece) {
                 data.pop();
@@ -200,6 +204,7 @@ impl Cursor {
 
     /// Copies to the present end of the log.
     pub async fn catch_up(&mut self, log: &Remote, sink: Sink<'_>) -> Result<(), Failure> {
+        let log = &log.on_one_connection();
         // Without a limit, a fast writer would keep this from ending.
         let mut limit = None;
         loop {

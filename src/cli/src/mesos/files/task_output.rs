@@ -213,16 +213,7 @@ pub async fn end_of_stderr(
 }
 
 async fn own_bytes(stderr: &Remote, start: u64, end: u64) -> Result<Vec<u8>, Failure> {
-    let mut bytes = Vec::new();
-    let mut offset = start;
-    while offset < end {
-        let piece = stderr.read(offset, end - offset).await?;
-        if piece.is_empty() {
-            break;
-        }
-        offset += piece.len() as u64;
-        bytes.extend(piece);
-    }
+    let mut bytes = stderr.read_range(start, end).await?;
     // The filter would not recognize the second half of a record.
     if start > 0
         && let Some(line_end) = bytes

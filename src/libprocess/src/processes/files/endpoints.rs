@@ -102,12 +102,23 @@ async fn read(files: Files, request: Request) -> Response {
         Ok(parsed) => parsed,
         Err(text) => return Response::bad_request(text),
     };
+    if let Some(offset) = offset.filter(|_| request.query.get("raw") == Some("true")) {
+        let read = files.read_at_most(super::MAX_RAW_READ, offset, length, &path, request.principal.clone());
+        return read.await.map_or_else(refusal, |read| raw(read.data));
+    }
     // Without an offset only the size is wanted.
     let length = if offset.is_some() { length } else { Some(0) };
     match files.read(offset.unwrap_or(0), length, &path, request.principal.clone()).await {
         Ok(read) => Response::json(contents(&read.data, offset.unwrap_or(read.size)), request.jsonp()),
         Err(error) => refusal(error),
     }
+}
+
+/// A task chooses the bytes, so a browser must not show them as a page.
+fn raw(data: bytes::Bytes) -> Response {
+    let mut response = Response::with_type("application/octet-stream", data);
+    response.set(header::CONTENT_DISPOSITION, "attachment");
+    response
 }
 
 /// `{"data":…,"offset":…}`, with bytes that are not UTF-8 left as they are.

@@ -68,6 +68,8 @@ pub struct Readable {
 
 /// Pages that one read returns at most.
 const MAX_PAGES: u64 = 16;
+/// The most bytes of a read whose data is not escaped.
+const MAX_RAW_READ: u64 = 1 << 20;
 
 /// The attached paths of a program. Clones are the same.
 #[derive(Clone, Default)]
@@ -162,7 +164,19 @@ impl Files {
         path: impl AsRef<[u8]>,
         principal: Option<Arc<Principal>>,
     ) -> Result<Readable, FilesError> {
-        let path = self.admit(path.as_ref(), principal).await?;
+        self.read_at_most(MAX_PAGES * page_size(), offset, length, path.as_ref(), principal).await
+    }
+
+    async fn read_at_most(
+        &self,
+        limit: u64,
+        offset: u64,
+        length: Option<u64>,
+        path: &[u8],
+        principal: Option<Arc<Principal>>,
+    ) -> Result<Readable, FilesError> {
+        let path = self.admit(path, principal).await?;
+        let length = length.map_or(limit, |length| length.min(limit));
         self.with_file(&path, move |_, found| read(found, offset, length)).await
     }
 
@@ -232,7 +246,7 @@ fn follow(root: &Held, path: &Path) -> io::Result<Held> {
     })
 }
 
-fn read(found: &Held, offset: u64, length: Option<u64>) -> Result<Readable, FilesError> {
+fn read(found: &Held, offset: u64, length: u64) -> Result<Readable, FilesError> {
     if found.path().is_dir() {
         return Err(FilesError::Invalid("Cannot read a directory.\n".into()));
     }
@@ -243,13 +257,12 @@ fn read(found: &Held, offset: u64, length: Option<u64>) -> Result<Readable, File
     };
     let mut file = found.read().map_err(|error| failed("open", error))?;
     let size = file.seek(SeekFrom::End(0)).map_err(|error| failed("open", error))?;
-    let left = size.saturating_sub(offset);
-    let length = length.unwrap_or(left).min(MAX_PAGES * page_size()).min(left);
+    let length = length.min(size.saturating_sub(offset));
     if length == 0 {
         return Ok(Readable { size, data: Bytes::new() });
     }
     file.seek(SeekFrom::Start(offset)).map_err(|error| failed("seek", error))?;
-    let mut data = Vec::new();
+    let mut data = Vec::with_capacity(length.try_into().unwrap_or_default());
     file.take(length).read_to_end(&mut data).map_err(|error| failed("read", error))?;
     Ok(Readable { size, data: data.into() })
 }
