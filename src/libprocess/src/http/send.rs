@@ -1,14 +1,14 @@
 //! Turns a [`Response`] into what hyper sends: compression, files, streams.
 
-use std::io;
+use std::io::{self, Read as _};
 use std::path::Path;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use ::http::{HeaderMap, HeaderValue, header};
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
-use tokio::io::AsyncReadExt as _;
 use tokio::sync::mpsc;
 
 use super::response::ConnectionCloser;
@@ -18,7 +18,7 @@ use super::{Body, Parts, Response};
 const GZIP_MINIMUM: usize = 1024;
 
 /// Bytes of a file that are read at once, and pieces that wait for the client.
-const FILE_PIECE: usize = 64 * 1024;
+const FILE_PIECE: usize = 256 * 1024;
 const FILE_PIECES: usize = 2;
 
 /// A body in the shape that hyper asks for.
@@ -79,26 +79,19 @@ async fn open(path: &Path) -> Option<Sent> {
     stream(options.read(true).custom_flags(nix::libc::O_NONBLOCK).open(path).await.ok()?).await
 }
 
-async fn stream(mut file: tokio::fs::File) -> Option<Sent> {
+async fn stream(file: tokio::fs::File) -> Option<Sent> {
     let metadata = file.metadata().await.ok()?;
     if !metadata.is_file() {
         return None;
     }
     let left = metadata.len();
+    let file = Arc::new(file.into_std().await);
     let (sender, pieces) = mpsc::channel(FILE_PIECES);
     tokio::spawn(async move {
         let mut missing = usize::try_from(left).unwrap_or(usize::MAX);
         while missing > 0 {
-            let mut piece = vec![0; FILE_PIECE.min(missing)];
-            let read = match file.read(&mut piece).await {
-                Ok(0) => Err(io::ErrorKind::UnexpectedEof.into()),
-                Ok(count) => {
-                    piece.truncate(count);
-                    missing -= count;
-                    Ok(piece.into())
-                }
-                Err(error) => Err(error),
-            };
+            let read = read_piece(file.clone(), FILE_PIECE.min(missing)).await;
+            missing -= read.as_ref().map_or(0, Bytes::len);
             let failed = read.is_err();
             if sender.send(read).await.is_err() || failed {
                 return;
@@ -106,6 +99,18 @@ async fn stream(mut file: tokio::fs::File) -> Option<Sent> {
         }
     });
     Some(Sent::File { pieces, left })
+}
+
+/// Up to `length` bytes, and at least one. tokio's files would copy each piece once more.
+async fn read_piece(file: Arc<std::fs::File>, length: usize) -> io::Result<Bytes> {
+    let read = move || {
+        let mut piece = Vec::with_capacity(length);
+        match file.take(length as u64).read_to_end(&mut piece)? {
+            0 => Err(io::ErrorKind::UnexpectedEof.into()),
+            _ => Ok(piece.into()),
+        }
+    };
+    tokio::task::spawn_blocking(read).await?
 }
 
 impl hyper::body::Body for Sent {
