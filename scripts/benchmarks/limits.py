@@ -97,5 +97,8 @@ MAX_AGENT_HOOK_TO_DIRECT_CALL = 2
 MAX_SERVICES_MB = 100
 MAX_SERVICES_RETURN_SECONDS = 60
 
+# tools: from the master, at any size of the cluster
+MAX_TASK_SHOW_MB = 1
+
 # webui: as a multiple of the time in which the browser fetches and parses /state
 MAX_PAGE_TO_STATE = 3.5
