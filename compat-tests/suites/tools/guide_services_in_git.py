@@ -2,6 +2,7 @@
 
 import contextlib
 import shlex
+import shutil
 
 import pytest
 
@@ -42,4 +43,8 @@ def test_the_stack_is_a_valid_file(team):  # noqa: F811
     (runner.directory / "services.toml").write_text(blocks(GUIDE, "toml stack")[0])
     (runner.directory / "config").mkdir()
     (runner.directory / "config/shop.ini").touch()
-    assert runner.actions() == {"cache": "start 1 replica", "shop": "start 3 replicas"}
+    assert list(runner.actions()) == ["cache", "shop", "shop-worker"]
+
+    if shutil.which("haproxy", path="/usr/sbin"):
+        (team.directory / "routes.toml").write_text(blocks(GUIDE, "toml routes")[0])
+        assert "3 routes" in team.mesos(f"proxy {team.directory}/routes.toml --check")

@@ -178,6 +178,22 @@ def test_the_proxy_needs_only_a_password_and_two_acls(site, target, tmp_path, mo
 
 
 @long
+def test_one_failed_check_does_not_cut_off_a_replica_whose_scheduler_is_down(site, target, tmp_path):
+    site.start(target, agents=0)
+    site.add_agent(resources=ports())
+    words = "--name web --replicas 1 --port --health-interval=1s --health-retries=1000"
+    process, _ = site.run(words, f"--health-cmd=! rm {tmp_path}/sick", "--", *SERVER)
+
+    with LoadBalancer(site.mesos, "web") as balancer:
+        balancer.wait_for_servers(1)
+        process.kill()
+        (tmp_path / "sick").touch()
+        eventually(lambda: "scheduler last heard" in balancer.sees(""), 120, interval=0.5)
+        eventually(lambda: answers(balancer.address) == "status 200", 60)
+        print(balancer.sees(""))
+
+
+@long
 def test_the_servers_stay_while_the_master_is_down_or_waits_for_agents(site, target):
     site.start(target, agents=0, registry="replicated_log")
     for _ in range(2):

@@ -111,7 +111,7 @@ def test_the_wait_fails_if_an_update_fails_or_a_replica_is_unhealthy(site):
     sick = {"health-cmd": "false", "health-start-period": "10m"}
     runner = site.runner("a", {"web": {}, "sick": sick}).start()
     before = site.settle(2)
-    assert "sick: 0/1 replicas ready, 1 not" in runner.diff("--wait=5s", status=6)
+    assert "sick: 0/1 replicas ready, and 1 not ready" in runner.diff("--wait=5s", status=6)
 
     runner.write({"web": {"command": ["false"]}, "sick": sick}).reload()
     assert "web: its update has failed" in runner.diff("--wait", status=1)

@@ -104,6 +104,17 @@ def test_an_interrupted_growth_is_completed_without_spare_disk(start, left):
     assert site.reserved() == [("50", "pg", OWN)]
 
 
+def test_the_spare_disk_of_a_frameworks_reservation_stays(start):
+    site = start()
+    foreign = DYNAMIC | {"labels": {"labels": [{"key": "marathon_task_id", "value": "db.1"}]}}
+    site.call("RESERVE_RESOURCES", resources=[disk(40, foreign)])
+    eventually(site.reserved)
+    site.create_by_hand(disk(10, foreign))
+
+    site.mesos(GROW)
+    assert [one[:2] for one in site.reserved()] == [("30", ""), ("50", "pg")]
+
+
 def test_simultaneous_growths_add_the_disk_once(start):
     site = start()
     site.create()

@@ -47,6 +47,8 @@ pub(crate) struct TaskKey {
 pub struct Cluster {
     pub(crate) replicas: BTreeMap<TaskKey, Replica>,
     pub(crate) framework_names: HashMap<String, String>,
+    /// The frameworks whose schedulers are away, and so acknowledge no status.
+    pub(crate) absent_schedulers: HashSet<String>,
     pub(crate) ips: HashMap<String, IpAddr>,
     /// The agents that were disconnected or draining in the last list.
     pub(crate) doubtful_agents: HashSet<String>,
@@ -93,6 +95,7 @@ impl Cluster {
             let id = removed.framework_info.id.value;
             self.replicas.retain(|key, _| key.framework_id != id);
             self.framework_names.remove(&id);
+            self.absent_schedulers.remove(&id);
         }
     }
 
@@ -129,6 +132,7 @@ impl Cluster {
         self.ips.retain(|id, _| self.recovering_agents.contains(id));
         let carried: HashSet<_> = self.replicas.keys().map(|key| &key.framework_id).collect();
         self.framework_names.retain(|id, _| carried.contains(id));
+        self.absent_schedulers.retain(|id| carried.contains(id));
 
         for agent in &state.get_agents.agents {
             self.set_ip(&agent.agent_info.id.value, &agent.pid);
@@ -153,6 +157,10 @@ impl Cluster {
     fn add_framework(&mut self, framework: &events::Framework) {
         let info = &framework.framework_info;
         let (id, name) = (info.id.value.clone(), info.name.clone());
+        match framework.connected {
+            Some(false) => self.absent_schedulers.insert(id.clone()),
+            _ => self.absent_schedulers.remove(&id),
+        };
         self.framework_names.insert(id, name);
     }
 

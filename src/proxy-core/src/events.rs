@@ -49,7 +49,7 @@ messages! {
 
     FrameworkChanged { framework: Framework }
     Frameworks { frameworks: Vec<Framework> }
-    Framework { framework_info: FrameworkInfo }
+    Framework { framework_info: FrameworkInfo, connected: Option<bool> }
     FrameworkInfo { id: Id, name: String }
 
     TaskAdded { task: Task }

@@ -84,7 +84,8 @@ fn write_frontend(text: &mut String, address: SocketAddr, routes: &[(usize, &Rou
         return;
     }
 
-    text.push_str("    mode http\n    option forwardfor\n");
+    // The operator's listener for HTTPS has already named the real client.
+    text.push_str("    mode http\n    option forwardfor except 127.0.0.1\n");
     for (index, route) in routes {
         if let Some(host) = &route.host {
             let condition = format!("req.fhdr(host),field(1,:) -i -m str {host}");

@@ -86,6 +86,11 @@ impl Replica {
         self.state == TaskState::TaskKilling
     }
 
+    /// Its executor has reported a failed check, and has not killed it since.
+    pub fn runs_after_failed_check(&self) -> bool {
+        self.state == TaskState::TaskRunning && self.healthy == Some(false)
+    }
+
     /// Whether it is healthy, or was when it began to stop.
     pub fn can_serve(&self) -> bool {
         let task = outcomes::Task {

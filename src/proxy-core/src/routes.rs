@@ -7,6 +7,8 @@ use std::num::NonZero;
 use serde::Deserialize;
 use toml::Spanned;
 
+/// A larger value is probably a port's number, which would match no replica.
+const POSITIONS: usize = 64;
 const LONGEST_HOST: usize = 253;
 
 #[derive(Debug, thiserror::Error)]
@@ -204,6 +206,7 @@ impl TryFrom<Scalar> for PortChoice {
     fn try_from(scalar: Scalar) -> Result<Self, Self::Error> {
         let text = String::from(scalar);
         match text.parse() {
+            Ok(POSITIONS..) => Err("'port' is a position from 0, or a name such as \"8000/tcp\""),
             Ok(position) => Ok(Self::Position(position)),
             Err(_) if !text.is_empty() && !text.starts_with('-') => Ok(Self::Name(text)),
             Err(_) => Err("'port' must be a name, or a position from 0"),

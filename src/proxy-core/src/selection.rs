@@ -25,7 +25,7 @@ pub enum Problem {
     /// Some healthy replicas lack the port. The others are servers.
     NoPort(PortChoice),
     NoneHealthy,
-    /// The servers are stopping, or their agents are disconnected.
+    /// The servers are stopping, or their agents or their scheduler are disconnected.
     LastResort,
 }
 
@@ -74,7 +74,7 @@ pub fn select(cluster: &Cluster, routes: &[Route]) -> Vec<Selection> {
 
 impl<'a> Index<'a> {
     /// The replicas of the one framework that the route means.
-    fn replicas(&self, route: &'a Route) -> Result<Vec<&'a Replica>, Problem> {
+    fn replicas(&self, route: &'a Route) -> Result<Vec<Candidate<'a>>, Problem> {
         let mut candidates = self.candidates[&(&*route.role, &*route.service)].clone();
         if let Some(wanted) = &route.framework {
             // Any framework can take another's ID as its name.
@@ -86,7 +86,7 @@ impl<'a> Index<'a> {
         match frameworks.len() {
             0 if self.cluster.recovering_agents.is_empty() => Err(Problem::NoTask),
             0 => Err(Problem::NoTaskWhileAgentsRecover),
-            1 => Ok(candidates.into_iter().map(|(_, one)| one).collect()),
+            1 => Ok(candidates),
             _ => {
                 let shown = |id| format!("{} ({id})", self.name(id));
                 let frameworks = frameworks.into_iter().map(shown).collect();
@@ -100,16 +100,24 @@ impl<'a> Index<'a> {
         name.map_or("", String::as_str)
     }
 
-    fn choose(&self, replicas: &[&Replica], port: &PortChoice) -> Selection {
+    fn choose(&self, replicas: &[Candidate<'_>], port: &PortChoice) -> Selection {
         let (mut preferred, mut last_resort) = (Servers::new(), Servers::new());
         let mut problem = None;
-        for replica in replicas.iter().filter(|replica| replica.can_serve()) {
+        for (framework, replica) in replicas {
+            // Without its scheduler, the news that it has recovered waits behind that of its failure.
+            let may_have_recovered = replica.runs_after_failed_check()
+                && self.cluster.absent_schedulers.contains(*framework);
+            if !replica.can_serve() && !may_have_recovered {
+                continue;
+            }
             let Some(number) = replica.ports.find(port) else {
                 problem = Some(Problem::NoPort(port.clone()));
                 continue;
             };
             match self.address(replica, number) {
-                Some(address) if self.is_doubtful(replica) => last_resort.insert(address),
+                Some(address) if may_have_recovered || self.is_doubtful(replica) => {
+                    last_resort.insert(address)
+                }
                 Some(address) => preferred.insert(address),
                 None => continue,
             };
@@ -150,8 +158,8 @@ impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoTask => f.write_str(
-                "The master lists no such task with a port. Check 'role', 'service' and \
-                 'framework', and the ACLs view_frameworks and view_tasks",
+                "The master lists no such task with a port. If one runs, check 'role', \
+                 'service' and 'framework', and the ACLs view_frameworks and view_tasks",
             ),
             Self::NoTaskWhileAgentsRecover => {
                 f.write_str("The master lists no such task, but still waits for agents")
@@ -166,9 +174,10 @@ impl fmt::Display for Problem {
                 "A healthy replica has no TCP port of its agent {port}. Check 'port'"
             ),
             Self::NoneHealthy => f.write_str("No replica is healthy"),
-            Self::LastResort => {
-                f.write_str("Only replicas that are stopping or on a disconnected agent are left")
-            }
+            Self::LastResort => f.write_str(
+                "Only replicas that are stopping, on a disconnected agent, or unhealthy when \
+                 their scheduler last heard are left",
+            ),
         }
     }
 }

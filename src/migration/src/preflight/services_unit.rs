@@ -1,4 +1,4 @@
-//! The unit `mesos-services`, which a rollback to Apache Mesos removes with `mesos run --file`.
+//! The units `mesos-services` and `mesos-proxy`, which a rollback can remove with their commands.
 
 use stout::Release;
 
@@ -7,6 +7,15 @@ use super::systemd::Unit;
 
 /// Only warns: the replicas keep running, and the daemons' rollback may be urgent.
 pub fn check_rollback(target: Release, report: &Report) {
+    let has_proxy = matches!(target, Release::Own(11..));
+    if !has_proxy && Unit::named("mesos-proxy").is_some_and(is_in_use) {
+        report.warn(format!(
+            "rollback: the unit mesos-proxy is enabled or running, but {} lacks 'mesos proxy'. \
+             Its process keeps running, but cannot be reloaded or started again. First move it to \
+             a machine that keeps this release. See docs/guides/proxy.md",
+            target.name()
+        ));
+    }
     if target.is_own() || !Unit::named("mesos-services").is_some_and(is_in_use) {
         return;
     }

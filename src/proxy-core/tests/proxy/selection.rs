@@ -165,3 +165,26 @@ fn a_kept_server_goes_when_a_new_agent_on_its_machine_reuses_the_port() {
     send(&mut cluster, &added(stranger));
     assert_eq!(servers(&cluster, ""), ["10.0.0.2:31000"]);
 }
+
+#[test]
+fn a_failed_check_is_old_news_while_the_scheduler_is_away() {
+    let mut cluster = two_replicas();
+    let connect = |cluster: &mut Cluster, is_connected: bool| {
+        let changed = with(
+            framework("F1", "marathon"),
+            json!({"connected": is_connected}),
+        );
+        send(
+            cluster,
+            &json!({"framework_updated": {"framework": changed}}),
+        );
+    };
+    connect(&mut cluster, false);
+    send(&mut cluster, &updated("a", "TASK_RUNNING", Some(false)));
+    assert_eq!(servers(&cluster, ""), ["10.0.0.2:31000"]);
+
+    send(&mut cluster, &updated("b", "TASK_FAILED", None));
+    assert_eq!(servers(&cluster, ""), ["10.0.0.1:31000"]);
+    connect(&mut cluster, true);
+    assert_eq!(problem(&cluster, ""), Some(Problem::NoneHealthy));
+}

@@ -20,7 +20,7 @@ use crate::mesos::model::rounded;
 use crate::mesos::output::note;
 use service_core::definition::values;
 
-const LABEL: &str = "mesos.volume";
+pub(super) const LABEL: &str = "mesos.volume";
 
 #[derive(clap::Args)]
 pub struct Create {

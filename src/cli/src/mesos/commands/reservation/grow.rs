@@ -93,8 +93,13 @@ impl Found {
             return 0.0;
         }
 
+        // A framework such as Marathon labels its reservation, and needs the rest for its sandbox.
+        let labels = &self.volume.labels;
+        let is_own = |label: &String| label.split('=').next() == Some(super::create::LABEL);
+        let may_take = labels.is_empty() || labels.iter().any(is_own);
+
         // The list does not say how much of the spare disk is in use.
-        let free = self.spare.iter().filter(|spare| !spare.in_use);
+        let free = self.spare.iter().filter(|spare| may_take && !spare.in_use);
         rounded(size - self.size() - free.map(megabytes).sum::<f64>()).max(0.0)
     }
 

@@ -240,7 +240,7 @@ impl Diff {
             return Readiness::Healthy(ready.iter().map(|task| task.id.clone()).collect());
         }
         Readiness::Waiting(format!(
-            "{}/{wanted} replicas ready, {} not{}",
+            "{}/{wanted} replicas ready, and {} not ready{}",
             ready.len(),
             others.len(),
             escaped(&advice::waiting(runner.as_ref()))
