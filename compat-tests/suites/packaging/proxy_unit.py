@@ -65,3 +65,6 @@ def test_a_reload_opens_a_low_port_and_fails_for_a_mistake():
         assert "failed" in machine.run(f"{reload} 2>&1 && exit 1 || true")
         assert status(80) == ["503"]
         eventually(lambda: "unknown key `prot`" in machine.run("journalctl -q"), 120, interval=1)
+
+        preflight = f"{BIN_DIR.resolve()}/mesos-preflight --rollback-to=0.10 master"
+        assert "lacks 'mesos proxy'" in machine.run(f"{preflight} --registry=in_memory || true")
