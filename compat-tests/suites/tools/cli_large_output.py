@@ -1,12 +1,15 @@
 """Large output arrives complete, in large pieces and over few connections."""
 
 import random
+import shutil
 
 import pytest
 
 from harness import http
 from harness.cli import Mesos
 from harness.cluster import start_master
+from harness.long import long
+from harness.secret_tasks import built_in
 from harness.slow_link import SlowLink
 
 pytestmark = pytest.mark.needs("mesos")
@@ -47,3 +50,18 @@ def test_a_raw_read_is_bounded_and_no_page(daemons, tmp_path):
     assert read("offset=0").header("Content-Disposition") == "attachment"
     assert read("offset=-1").json()["offset"] == len(data)
     assert http.get(master.address, "/files/download?path=/master/log").body == data
+
+
+@long
+@pytest.mark.ours_only("Apache Mesos has no built-in logger")
+@pytest.mark.skipif(not shutil.which("logrotate"), reason="needs logrotate")
+@pytest.mark.timed
+def test_a_job_that_ends_during_a_rotation_loses_no_output(start_cluster, tmp_path):
+    logger = built_in(
+        "container_logger",
+        "org_apache_mesos_LogrotateContainerLogger",
+        max_stdout_size="8KB",
+        logrotate_stdout_options="rotate 9\npostrotate\nsleep 0.1\nendscript",
+    )
+    mesos = Mesos(tmp_path, start_cluster("ours", **logger).master.address)
+    assert mesos("run -- seq 2500") == "".join(f"{number}\n" for number in range(1, 2501))

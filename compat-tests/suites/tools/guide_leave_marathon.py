@@ -5,6 +5,7 @@ import pytest
 from harness import http
 from harness.cluster import Cluster
 from harness.long import long
+from harness.own_cluster import OwnCluster
 from harness.procedures import blocks, printed
 from harness.shown_output import steps
 from harness.waiting import eventually
@@ -20,6 +21,7 @@ GUIDE = "guides/leave-marathon.md"
 @long
 def test_an_app_moves_and_is_rolled_back_beside_another_service(team):  # noqa: F811
     team.start(allocation_interval="200ms")
+    OwnCluster(team.daemons, master=team.master, hostname="127.0.0.1")
     (team.directory / "web.json").write_text(blocks(GUIDE, "json web")[0])
     runner = team.runner("services", {"other": {}}).start()
     other = team.settle(1)

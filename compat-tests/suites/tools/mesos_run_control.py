@@ -62,7 +62,8 @@ def test_a_service_is_not_stopped_while_a_replica_is_unreachable(team, target):
             runner.diff("other --wait")
 
         # A new leader knows only the agent's ID.
-        team.master.restart()
+        team.master.kill()
+        team.master.start()
         eventually(lambda: team.connected() == {"web", "other"}, SECONDS)
         assert "mesos agent gone" in runner.diff("--wait=10s", status=6)
         team.mesos("service show web --wait=15s", status=6)

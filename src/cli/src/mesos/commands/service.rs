@@ -303,8 +303,13 @@ async fn read(
             "Warning: replicas that a drain has stopped are not reported as missing. {failure}"
         ));
     }
+    // Without a declared count, the one service that is asked for may be short too.
+    let is_short = |one: &outcomes::Service| match one.wanted {
+        Some(wanted) => wanted > one.replicas,
+        None => typed.is_some(),
+    };
     let mut summaries = listed.services.iter().map(|one| &one.summary);
-    if listed.recovering_agents > 0 && summaries.any(|one| one.wanted > Some(one.replicas)) {
+    if listed.recovering_agents > 0 && summaries.any(is_short) {
         note("Warning: replicas on agents that have not reregistered are not counted.");
     }
     Ok((listed.services, listed.recovering_agents))

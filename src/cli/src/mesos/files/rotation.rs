@@ -39,6 +39,13 @@ impl Remote {
         file
     }
 
+    /// Whether the agent's logrotate logger writes it, and not the task itself.
+    pub async fn has_logger(&self) -> Result<bool, Failure> {
+        let mut settings = self.clone();
+        settings.path += ".logrotate.conf";
+        Ok(optional(settings.size().await)?.is_some())
+    }
+
     /// The first piece of the oldest generation that is newer than this one and not empty.
     async fn successor(&self, generation: usize) -> Result<Option<(usize, Vec<u8>)>, Failure> {
         for number in (0..generation).rev() {

@@ -2,7 +2,7 @@
 //!
 //! Each has a thread, so that a slow reader such as a pager delays neither acknowledgements nor Ctrl-C.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::io::Write as _;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -185,6 +185,19 @@ impl Source {
             idle();
         }
         cursor.catch_up(&remote, &mut write).await?;
+
+        // A logger that is rotating still has the last output in its pipe, and nothing reports
+        // when it has finished.
+        let may_grow = Cell::new(remote.has_logger().await?);
+        while may_grow.replace(false) {
+            tokio::time::sleep(INTERVAL).await;
+            let mut write_more = |bytes: &[u8]| {
+                may_grow.set(true);
+                write(bytes)
+            };
+            cursor.catch_up(&remote, &mut write_more).await?;
+        }
+
         // `echo text >/dev/stderr` truncates that file, which must not fail a script.
         if cursor.has_gap && file == "stdout" {
             return Err(Failure::new("Its stdout was truncated or rotated"));
