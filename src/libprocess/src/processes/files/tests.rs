@@ -113,7 +113,7 @@ fn a_fifo_is_an_error_and_not_a_wait() {
     let status = std::process::Command::new("mkfifo").arg(&fifo).status().unwrap();
     assert!(status.success());
     let fifo = guards::Held::trusted(fifo).unwrap();
-    assert!(matches!(read(&fifo, 0, None), Err(FilesError::Unknown(text)) if text.ends_with("Illegal seek.\n")));
+    assert!(matches!(read(&fifo, 0, 1), Err(FilesError::Unknown(text)) if text.ends_with("Illegal seek.\n")));
 }
 
 #[test]
