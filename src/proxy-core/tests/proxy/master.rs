@@ -68,7 +68,10 @@ pub fn listed(agent: usize, state: AgentState) -> Agent {
     let is_registered = state != AgentState::Recovering;
     Agent {
         id: agent.to_string(),
-        pid: is_registered.then(|| pid(agent)).unwrap_or_default(),
+        pid: match is_registered {
+            true => pid(agent),
+            false => String::new(),
+        },
         state,
     }
 }
