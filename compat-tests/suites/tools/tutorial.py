@@ -70,7 +70,8 @@ def reader(tmp_path, user):
         host = Host("master1", shared=[BIN_DIR])
         stack.callback(host.remove)
         # The reader has tried the README's cluster without root.
-        host.run("rm -rf /tmp/mesos /tmp/mesos-*; install -d -o nobody /tmp/mesos /tmp/mesos/work")
+        host.run("rm -rf /tmp/mesos /tmp/mesos-[0-9]* /tmp/mesos-agent2*")
+        host.run("install -d -o nobody /tmp/mesos /tmp/mesos/work")
         host.run(f"mkdir -p {PROGRAMS}; mount --bind {BIN_DIR.resolve()} {PROGRAMS}")
         host.run(f"chown {user} ~")
         group = pwd.getpwnam(user).pw_gid

@@ -79,6 +79,8 @@ def execute(text: str, log: pathlib.Path, seconds: float | None = None) -> int |
     Returns its exit status, or None if it was stopped because the seconds had passed.
     """
     log.parent.mkdir(parents=True, exist_ok=True)
+    # An interrupt between the start and the `try` would leave the script running.
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT, signal.SIGTERM, signal.SIGHUP})
     with log.open("ab") as output:
         process = subprocess.Popen(
             ["bash", "-c", text],
@@ -86,8 +88,10 @@ def execute(text: str, log: pathlib.Path, seconds: float | None = None) -> int |
             stdout=output,
             stderr=output,
             start_new_session=True,
+            preexec_fn=lambda: signal.pthread_sigmask(signal.SIG_SETMASK, mask),
         )
     try:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
         return process.wait(seconds)
     except subprocess.TimeoutExpired:
         return None
