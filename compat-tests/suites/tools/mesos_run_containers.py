@@ -107,7 +107,9 @@ def test_an_older_agent_fails_a_task_with_the_cause(start, tmp_path, agent):
     assert "refuses a task with --env-secret" in error or "--secret_resolver" in error
     if agent == "released":
         error = mesos(f"{run} --config-file {tmp_path}/app.ini:/a -- touch /out/ran", status=125)
-        assert "cannot provide --config-file" in error and "YSA9" not in error
+        # What precedes our line is the task's stderr, to which that agent logs the content.
+        own = error.rpartition("Error: ")[2]
+        assert "cannot provide --config-file" in own and "YSA9" not in own
     assert not (tmp_path / "ran").exists()
 
 
