@@ -1,6 +1,7 @@
 """A count of 0, `unique` and `surge`, judged by the replicas' processes."""
 # ruff: noqa: F811
 
+import json
 import signal
 
 import pytest
@@ -72,6 +73,26 @@ def test_a_service_is_not_stopped_while_a_replica_is_unreachable(team, target):
 
     team.mesos("service show web --wait=2m")
     assert team.processes() == {}
+
+
+@long
+@pytest.mark.open_cluster("the case has ACLs of its own")
+def test_a_replica_that_acls_hide_does_not_count_as_stopped(team, target):
+    hidden = {"view_tasks": [{"principals": {"type": "ANY"}, "users": {"type": "NONE"}}]}
+    team.start(target, allocation_interval="200ms", acls=json.dumps(hidden))
+    script = f"trap '' TERM; echo $$ >{team.pids}/$MESOS_EXECUTOR_ID; exec sleep 3600"
+    web = {"command": ["sh", "-c", script], "grace-period": "10m"}
+    runner = team.runner("a", {"web": web}).start()
+    eventually(team.processes, SECONDS)
+
+    runner.write({"web": web | {"replicas": 0}}).reload()
+    runner.sees("Killing the extra replica")
+    assert "view_tasks" in runner.diff("--wait=3s", status=6)
+    team.mesos("service show web --wait=14s", status=6)
+
+    team.kill_replica("web")
+    runner.diff("--wait")
+    team.mesos("service show web --wait=1m")
 
 
 def slow_to_stop(team):

@@ -65,6 +65,8 @@ pub struct Framework {
     pub connected: bool,
     /// Only an agent has told this leader of it.
     pub recovered: bool,
+    /// Also by the tasks that ACLs hide.
+    pub used_resources: Amounts,
     pub labels: Vec<Label>,
 }
 

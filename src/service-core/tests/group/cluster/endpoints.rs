@@ -43,6 +43,7 @@ impl World {
         let unreachable = own.filter(|one| one.is_listed_as_unreachable);
         lists::Framework {
             recovered: false,
+            used_resources: Default::default(),
             id: info.id.clone(),
             name: info.name.to_owned(),
             user: "nobody".to_owned(),

@@ -259,6 +259,9 @@ fn stopped(framework: &Framework, lists: &Lists, removed: &[Agent]) -> Readiness
             "{} unreachable. If the agent will never return, use 'mesos agent gone'",
             counted(unreachable.len(), "replica")
         ),
+        (0, _) if !framework.used_resources.nonzero().0.is_empty() => {
+            "it still uses resources, so the ACL view_tasks may hide a replica".to_owned()
+        }
         (0, Some(agent)) => escaped(&format!(
             "a replica may run on {}, which has not reregistered",
             agent.hostname

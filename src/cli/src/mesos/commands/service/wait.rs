@@ -260,12 +260,17 @@ fn find(
 fn is_all_known(service: &outcomes::Service, state: &Snapshot) -> bool {
     let frameworks = state.frameworks.iter();
     let own = frameworks.filter(|one| one.id == service.framework_id);
+    // The ACL view_tasks can hide a replica, but not its resources. Only a framework of
+    // `mesos run` has no other service that could use them.
+    let is_idle = service.runner.is_none()
+        || (own.clone()).all(|one| one.used_resources.nonzero().0.is_empty());
     let labels = own.flat_map(|one| &one.labels).map(|label| label.pair());
     let claims = volume_claims::of_labels(labels);
 
     let hosts = claims.iter().map(|claim| claim.host.as_str()).collect();
     let is_present = |host: &str| state.agents.iter().any(|one| one.hostname == host);
-    super::recovering_agents(state) == 0
+    is_idle
+        && super::recovering_agents(state) == 0
         && forgotten::agent(&state.agents, &hosts, is_present).is_none()
 }
 
