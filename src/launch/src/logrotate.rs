@@ -16,7 +16,9 @@ use crate::identity::Identity;
 use crate::{environment, relay};
 
 /// What is read at a time, and the smallest size of a file.
-const PAGE: usize = 4096;
+pub(crate) const PAGE: usize = 4096;
+/// What a pipe holds by default.
+const LARGEST_READ: usize = 16 * PAGE;
 
 fn at_least_a_page(size: &Bytes) -> Result<(), String> {
     if size.0 >= PAGE as u64 { Ok(()) } else { Err(format!("Expected --max_size of at least {PAGE} bytes")) }
@@ -79,7 +81,7 @@ pub fn main(arguments: &[String]) -> i32 {
     let path = flags.log_filename.clone().unwrap_or_default();
     let done = become_user(flags.user.as_deref())
         .and_then(|()| Log::open(path.into(), Some(rotation)).map_err(|error| format!("Failed to open the log's directory: {error}")))
-        .and_then(|mut log| read_pages(io::stdin().lock(), |page| log.append(page)).map_err(|error| format!("Failed to read: {error}")));
+        .and_then(|mut log| read_pieces(io::stdin().lock(), |piece| log.append(piece)).map_err(|error| format!("Failed to read: {error}")));
     match done {
         Ok(()) => 0,
         Err(text) => {
@@ -104,8 +106,8 @@ pub(crate) fn report(text: std::fmt::Arguments<'_>) {
 }
 
 /// Until the end of the input.
-pub(crate) fn read_pages(mut input: impl Read, mut take: impl FnMut(&[u8])) -> io::Result<()> {
-    let mut buffer = [0; PAGE];
+pub(crate) fn read_pieces(mut input: impl Read, mut take: impl FnMut(&[u8])) -> io::Result<()> {
+    let mut buffer = vec![0; LARGEST_READ];
     loop {
         match input.read(&mut buffer) {
             Ok(0) => return Ok(()),

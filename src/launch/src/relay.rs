@@ -178,9 +178,9 @@ fn run(arguments: &[String]) -> io::Result<()> {
 
 /// Until the container closes the stream.
 fn copy(log: &mut Option<Log>, mut forward: impl FnMut(&[u8])) -> io::Result<()> {
-    logrotate::read_pages(io::stdin().lock(), |page| {
-        log.iter_mut().for_each(|log| log.append(page));
-        forward(page);
+    logrotate::read_pieces(io::stdin().lock(), |piece| {
+        log.iter_mut().for_each(|log| log.append(piece));
+        piece.chunks(logrotate::PAGE).for_each(&mut forward);
     })
 }
 

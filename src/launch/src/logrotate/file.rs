@@ -11,7 +11,7 @@ use std::sync::mpsc::{Receiver, TryRecvError};
 
 use guards::Held;
 
-use super::{report, rotation};
+use super::{PAGE, report, rotation};
 use crate::relay::Rotation;
 
 const MODE: u32 = 0o644;
@@ -55,13 +55,23 @@ impl Log {
     }
 
     /// Whatever cannot be written is lost: a container must not wait for a full disk.
-    pub(crate) fn append(&mut self, bytes: &[u8]) {
-        let written = self.write(bytes);
-        // Once, and not for every page that does not fit on a full disk.
-        if let (Err(error), false) = (&written, self.is_failing) {
-            report(format_args!("Failed to write: {error}"));
+    pub(crate) fn append(&mut self, mut bytes: &[u8]) {
+        while !bytes.is_empty() {
+            let (piece, rest) = bytes.split_at(self.largest_write().min(bytes.len()));
+            let written = self.write(piece);
+            // Once, and not for every piece that does not fit on a full disk.
+            if let (Err(error), false) = (&written, self.is_failing) {
+                report(format_args!("Failed to write: {error}"));
+            }
+            (self.is_failing, bytes) = (written.is_err(), rest);
         }
-        self.is_failing = written.is_err();
+    }
+
+    /// The whole pages that still fit in the file, or one page, which begins the next file.
+    fn largest_write(&self) -> usize {
+        let limit = self.rotation.as_ref().map_or(u64::MAX, |one| one.max_size);
+        let room = usize::try_from(limit.saturating_sub(self.size)).unwrap_or(usize::MAX);
+        (room / PAGE).max(1) * PAGE
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
