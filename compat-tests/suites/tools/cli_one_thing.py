@@ -76,6 +76,20 @@ def test_answers_are_complete_and_need_a_small_part_of_the_lists(start_site, tar
     (posts,) = ask("task list --framework blog")
     assert (posts["framework_name"], posts["hostname"]) == ("blog", "large")
 
+    assert ask("task show pos")["id"] == "posts"
+    assert ask("service show pos")["name"] == "posts"
+    assert ask("agent show sma")["hostname"] == "small"
+    assert ask("reservation list") == ask("reservation list --agent small") == []
+    plan = ask("agent drain small --plan")
+    assert ids(plan["tasks"]) == WEB
+    assert ["would lose all its replicas (2)" in text for text in plan["warnings"]] == [True]
+    if target != "upstream":
+        assert ids(ask("task kill web-2 --plan")["tasks"]) == ["web-2"]
+    for noun in "service", "task":
+        before = site.link.transferred
+        assert site.mesos(f"__names__ --timeout 20s {noun} show po").split() == ["posts"]
+        assert target == "upstream" or site.link.transferred - before < whole / 3, noun
+
     site.small.status(web["framework_id"], "web-1", "TASK_FAILED", message="no database")
     site.shop.wait(["web-1"])
     site.small.close()
@@ -96,6 +110,41 @@ def test_a_prefix_and_a_count_still_cover_all_tasks(start_site):
     assert "no tasks" not in site.mesos("task list --framework blog")
 
 
+def test_a_drains_plan_counts_the_replicas_on_other_agents(start_site):
+    site = start_site()
+    site.add_agent("large", site.shop, ["web-3", *OTHERS[:3]])
+    site.shop.wait([*WEB, "web-3", *OTHERS[:3]], ["TASK_RUNNING"])
+
+    assert "warnings" not in site.mesos.json("agent drain small --plan")
+    (warning,) = site.mesos.json("agent drain large --plan")["warnings"]
+    assert "webhook" in warning and "(3)" in warning
+
+
+def test_a_typing_error_gets_a_suggestion_from_all_names(start_site):
+    site = start_site()
+    site.shop.wait(WEB, ["TASK_RUNNING"])
+
+    assert "'small'" in site.mesos("agent show smoll", status=2)
+    assert "'small'" in site.mesos("agent drain smoll --plan", status=2)
+    assert "'web'" in site.mesos("service show wed", status=2)
+    assert "'web-1'" in site.mesos("task show wed-1", status=2)
+
+
+def test_a_service_starts_without_reading_the_tasks_of_others(start_site, target):
+    site = start_site()
+    site.add_agent("large", site.shop, OTHERS)
+    site.shop.wait(WEB + OTHERS, ["TASK_RUNNING"])
+    whole = len(http.get(site.master.address, "/frameworks").body)
+
+    for _ in "start", "takeover":
+        before = site.link.transferred
+        with site.mesos.running("run --name own --replicas 1 --user nobody -- serve") as (_, sees):
+            sees("TASK_RUNNING")
+            assert target == "upstream" or site.link.transferred - before < whole / 2
+    (own,) = [one for one in site.get("/frameworks")["frameworks"] if one["name"] == "own"]
+    assert (len(own["tasks"]), own["completed_tasks"]) == (1, [])
+
+
 @pytest.mark.ours_only("Apache Mesos ignores these parameters")
 def test_a_narrowed_list_does_not_show_where_a_hidden_task_runs(start_site):
     hidden = [{"principals": {"type": "ANY"}, "users": {"type": "NONE"}}]
@@ -104,5 +153,6 @@ def test_a_narrowed_list_does_not_show_where_a_hidden_task_runs(start_site):
 
     assert [agent["hostname"] for agent in site.get("/slaves")["slaves"]] == ["small"]
     assert site.get("/slaves?only_service=web")["slaves"] == []
+    assert site.get("/slaves?only_containing=web")["slaves"] == []
     assert site.get("/tasks?only_service=web")["tasks"] == []
     assert [one["task_count"] for one in site.get("/frameworks?brief=true")["frameworks"]] == [0]

@@ -16,6 +16,8 @@ pub const REGISTRY: &str = "/registrar(1)/registry";
 const ALL: &str = "1000000000";
 /// Leaves out the long fields of agents and frameworks. Apache Mesos ignores it.
 const BRIEF: (&str, Option<&str>) = ("brief", Some("true"));
+/// The most bytes of names in a URL. Proxies commonly refuse a line of over 8 KB.
+const LONGEST_NAMES: usize = 2000;
 
 impl Server {
     pub async fn version(&self) -> Result<Version, Failure> {
@@ -49,7 +51,8 @@ impl Server {
     }
 
     pub async fn leader(&self) -> Result<Leader, Failure> {
-        self.get("/master/state").await
+        self.get(&Scope::default().url("/master/state", &[BRIEF]))
+            .await
     }
 
     /// The registered agents and those that a new leader waits for: all, or the one with this ID.
@@ -60,6 +63,19 @@ impl Server {
     /// All admitted agents. Their reservations may be missing.
     pub async fn brief_agents(&self) -> Result<Vec<Agent>, Failure> {
         self.agents_at(Scope::default(), &[BRIEF]).await
+    }
+
+    /// At least the admitted agents with this part in their ID or host name, as brief ones.
+    pub async fn agents_containing(&self, part: &str) -> Result<Vec<Agent>, Failure> {
+        let part = Some(part).filter(|part| !part.is_empty());
+        self.agents_at(Scope::default(), &[BRIEF, ("containing", part)])
+            .await
+    }
+
+    /// At least the registered agents that have a reservation.
+    pub async fn agents_with_reservations(&self) -> Result<Vec<Agent>, Failure> {
+        self.agents_at(Scope::default(), &[("reserved", Some("true"))])
+            .await
     }
 
     /// At least the admitted agents that have a task in this scope.
@@ -152,6 +168,20 @@ impl Server {
             }
         }
         Ok(frameworks)
+    }
+
+    /// The response of `/frameworks`. Those with other names may have a `task_count` in place of
+    /// their lists.
+    pub async fn frameworks_with_tasks_of<T: DeserializeOwned>(
+        &self,
+        names: &[&str],
+    ) -> Result<T, Failure> {
+        let list = names.join(",");
+        let fits = list.len() <= LONGEST_NAMES && !names.iter().any(|name| name.contains(','));
+        let parameters = [BRIEF, ("in_full", Some(&*list))];
+        let parameters = if fits { &parameters[..] } else { &[] };
+        self.get(&Scope::default().url("/master/frameworks", parameters))
+            .await
     }
 
     async fn frameworks_at<T: DeserializeOwned + Default>(

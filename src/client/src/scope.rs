@@ -13,6 +13,10 @@ pub struct Scope<'a> {
     /// A whole name.
     pub service: Option<&'a str>,
     pub task: Option<&'a str>,
+    /// A part of the task's ID, its name or its service's name.
+    pub containing: Option<&'a str>,
+    /// An agent's ID. It selects all tasks that may be replicas of the services there.
+    pub around_agent: Option<&'a str>,
 }
 
 impl<'a> Scope<'a> {
@@ -37,6 +41,20 @@ impl<'a> Scope<'a> {
         }
     }
 
+    pub fn containing(part: &'a str) -> Self {
+        Self {
+            containing: Some(part).filter(|part| !part.is_empty()),
+            ..Self::default()
+        }
+    }
+
+    pub fn around_agent(id: &'a str) -> Self {
+        Self {
+            around_agent: Some(id),
+            ..Self::default()
+        }
+    }
+
     /// The path with this scope's parameters, after the `others` that have a value.
     pub(crate) fn url(self, path: &str, others: &[(&str, Option<&str>)]) -> String {
         let own = [
@@ -44,6 +62,8 @@ impl<'a> Scope<'a> {
             ("only_agent", self.agent),
             ("only_service", self.service),
             ("only_task", self.task),
+            ("only_containing", self.containing),
+            ("only_around_agent", self.around_agent),
         ];
         let mut url = path.to_owned();
         let present =

@@ -58,6 +58,8 @@ pub struct Framework {
     pub user: String,
     pub tasks: Vec<Task>,
     pub unreachable_tasks: Vec<IgnoredAny>,
+    /// In place of those two lists, if the reader runs no service with this name.
+    pub task_count: usize,
     pub principal: String,
     pub roles: Vec<String>,
     /// Of its scheduler.
@@ -180,8 +182,13 @@ impl Framework {
         self.label_values(GROUP_LABEL).next()
     }
 
+    /// Not counting the unreachable ones.
+    pub fn has_tasks(&self) -> bool {
+        !self.tasks.is_empty() || self.task_count > 0
+    }
+
     pub fn is_empty(&self) -> bool {
-        self.tasks.is_empty() && self.unreachable_tasks.is_empty()
+        !self.has_tasks() && self.unreachable_tasks.is_empty()
     }
 
     /// Whether it is a service with a count of 0, of which no replica may still run.

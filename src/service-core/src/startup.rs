@@ -313,7 +313,7 @@ fn is_established(found: &Framework, record: Option<&Record>) -> bool {
 /// take it over.
 fn precedes(other: &Framework, own_id: &str) -> bool {
     let is_earlier = (other.id.len(), &*other.id) < (own_id.len(), own_id);
-    other.id != own_id && (!other.tasks.is_empty() || is_earlier)
+    other.id != own_id && (other.has_tasks() || is_earlier)
 }
 
 fn inherit(listed: &lists::Task, lists: &Lists) -> Task {

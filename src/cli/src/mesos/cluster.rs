@@ -114,11 +114,15 @@ impl Cluster {
             None => None,
         };
         let wanted = |task: &Task| framework.as_ref().is_none_or(|id| task.framework_id == *id);
+        let begins = |task: &Task| wanted(task) && (task.id.starts_with(typed) || task.name.starts_with(typed));
         let mut tasks = self.master.tasks(Some(typed)).await?;
         if !tasks.iter().any(wanted) {
-            tasks = self.master.tasks(None).await?;
+            tasks = self.tasks_like(typed).await?;
+            tasks.retain(wanted);
+            if !names::has_match(&tasks, typed) {
+                tasks = self.master.tasks(None).await?;
+            }
         }
-        let begins = |task: &Task| wanted(task) && (task.id.starts_with(typed) || task.name.starts_with(typed));
         if matches!(prefix, Prefix::Accept) && !tasks.iter().any(begins) {
             tasks.extend(forgotten::search(self, typed).await?);
         }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::{Arg, Args as _, Command, CommandFactory as _, FromArgMatches as _};
 use clap_complete::Shell;
 
+use super::client::Scope;
 use super::cluster::Cluster;
 use super::cluster::names::Named;
 use super::commands::Arguments;
@@ -86,18 +87,19 @@ impl Noun {
         }
     }
 
-    async fn names(self, options: &Options) -> Result<BTreeSet<String>, Failure> {
+    /// At least the names with this beginning.
+    async fn names(self, beginning: &str, options: &Options) -> Result<BTreeSet<String>, Failure> {
         let cluster = Cluster::find(options).await?;
         Ok(match self {
             Self::Agent => {
-                let mut agents = cluster.master.brief_agents().await?;
+                let mut agents = cluster.master.agents_containing(beginning).await?;
                 agents.retain(|agent| !agent.pid.is_empty());
                 current(&agents, Named::name)
             }
             Self::Framework => current(&cluster.frameworks().await?, Named::name),
-            Self::Task => current(&cluster.master.tasks(None).await?, Named::id),
+            Self::Task => current(&cluster.tasks_like(beginning).await?, Named::id),
             Self::Service => {
-                let snapshot = cluster.snapshot().await?;
+                let snapshot = cluster.snapshot_of(Scope::containing(beginning)).await?;
                 let mut services = outcomes::services(&snapshot.observation());
                 services.retain(|service| service.replicas > 0 || service.wanted.is_some());
                 services.into_iter().map(|service| service.name).collect()
@@ -205,12 +207,14 @@ pub async fn print_names(words: &[OsString]) -> Result<(), Failure> {
     let options = line
         .options()
         .map_err(|error| Failure::new(error.to_string()))?;
-    let names = tokio::time::timeout(options.timeout.unwrap_or(TIMEOUT), noun.names(&options))
+    let beginning = &typed[prefix.len()..];
+    let names = noun.names(beginning, &options);
+    let names = tokio::time::timeout(options.timeout.unwrap_or(TIMEOUT), names)
         .await
         .map_err(|_| Kind::Unreachable.because("The master did not respond in time"))??;
 
     names
         .iter()
-        .filter(|name| is_plain(name) && name.starts_with(&typed[prefix.len()..]))
+        .filter(|name| is_plain(name) && name.starts_with(beginning))
         .try_for_each(|name| say(&format!("{prefix}{name}")))
 }

@@ -10,7 +10,7 @@ use master_core::State;
 use proto::json;
 
 use super::{Context, READONLY, after_recovery, base_of, leader_elsewhere, leading};
-use crate::views::scope::{Scope, is_brief};
+use crate::views::scope::{AgentFilter, Scope, brief_names, is_brief};
 use crate::views::viewer::Viewer;
 use crate::views::{building, endpoints, offer_constraints, roles, summary, tasks};
 
@@ -18,8 +18,8 @@ use crate::views::{building, endpoints, offer_constraints, roles, summary, tasks
 type View = fn(&Arc<State>, &Viewer, &Context, &Request) -> Parts;
 
 const VIEWS: [(&str, &str, View); 6] = [
-    ("/state", "Everything that the master knows.", |state, viewer, context, _| {
-        endpoints::state(state, viewer, &context.cache, &context.identity)
+    ("/state", "Everything that the master knows.", |state, viewer, context, request| {
+        endpoints::state(state, viewer, &context.cache, &context.identity, is_brief(&request.query))
     }),
     ("/state-summary", "Agents and frameworks with counts of their tasks.", |state, viewer, context, _| {
         summary::state_summary(state, viewer, &context.cache, context.identity.cluster.as_deref())
@@ -27,11 +27,12 @@ const VIEWS: [(&str, &str, View); 6] = [
     ("/slaves", "The agents.", |state, viewer, context, request| {
         let query = &request.query;
         Scope::new(query).view(state, viewer, &context.cache, |state, cache| {
-            endpoints::slaves(state, viewer, cache, query.get("slave_id"), is_brief(query))
+            endpoints::slaves(state, viewer, cache, &AgentFilter::new(query), is_brief(query))
         })
     }),
     ("/frameworks", "The frameworks.", |state, viewer, context, request| {
-        endpoints::frameworks(state, viewer, &context.cache, request.query.get("framework_id"), is_brief(&request.query))
+        let (only, is_brief) = (request.query.get("framework_id"), brief_names(&request.query));
+        endpoints::frameworks(state, viewer, &context.cache, only, is_brief)
     }),
     ("/tasks", "The tasks, by the time of their first status.", |state, viewer, context, request| {
         let query = tasks::TasksQuery::new(|name| request.query.get(name));

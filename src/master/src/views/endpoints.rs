@@ -11,6 +11,7 @@ use proto::json::{Array, Object, write_object};
 
 use super::cache::Cache;
 use super::page::Page;
+use super::scope::AgentFilter;
 use super::viewer::Viewer;
 use super::entities;
 
@@ -40,8 +41,14 @@ fn build(o: &mut Object<'_>, version: &Version) {
     o.field("build_user", &version.build_user);
 }
 
-/// The body of `/state`.
-pub fn state(state: &State, viewer: &Viewer, cache: &Cache, identity: &Identity) -> Parts {
+/// The body of `/state`. A brief one ends before the agents.
+pub fn state(
+    state: &State,
+    viewer: &Viewer,
+    cache: &Cache,
+    identity: &Identity,
+    is_brief: bool,
+) -> Parts {
     let info = &state.info;
     Page::object(cache, room(state), |o, page| {
         build(o, &identity.version);
@@ -70,6 +77,9 @@ pub fn state(state: &State, viewer: &Viewer, cache: &Cache, identity: &Identity)
         o.optional("external_log_file", identity.external_log_file.as_deref());
         if viewer.flags {
             o.object("flags", |o| daemon::reload::in_force(&identity.flags).iter().for_each(|(name, value)| o.field(name, value)));
+        }
+        if is_brief {
+            return;
         }
         o.array("slaves", |a| brief_agents(a, page, state, viewer, cache));
         o.array("recovered_slaves", |a| recovered(a, state, None));
@@ -116,9 +126,15 @@ fn frameworks_of(
 }
 
 /// The body of `/frameworks`, all or one.
-pub fn frameworks(state: &State, viewer: &Viewer, cache: &Cache, only: Option<&str>, is_brief: bool) -> Parts {
+pub fn frameworks(
+    state: &State,
+    viewer: &Viewer,
+    cache: &Cache,
+    only: Option<&str>,
+    is_brief: impl Fn(&str) -> bool,
+) -> Parts {
     Page::object(cache, room(state), |o, page| {
-        frameworks_of(o, state, viewer, only, |o, framework| match is_brief {
+        frameworks_of(o, state, viewer, only, |o, framework| match is_brief(&framework.info.name) {
             true => entities::brief_framework(o, framework, viewer),
             false => entities::framework(o, page, framework, state, viewer, cache),
         });
@@ -126,8 +142,14 @@ pub fn frameworks(state: &State, viewer: &Viewer, cache: &Cache, only: Option<&s
     })
 }
 
-/// The body of `/slaves`, all or one.
-pub fn slaves(state: &State, viewer: &Viewer, cache: &Cache, only: Option<&str>, is_brief: bool) -> Parts {
+/// The body of `/slaves`. Of the filter, only the ID applies to the recovered agents.
+pub fn slaves(
+    state: &State,
+    viewer: &Viewer,
+    cache: &Cache,
+    filter: &AgentFilter<'_>,
+    is_brief: bool,
+) -> Parts {
     let print = |out: &mut String, agent: &Arc<Agent>| {
         write_object(out, |o| {
             entities::agent_fields(o, agent, viewer);
@@ -137,16 +159,17 @@ pub fn slaves(state: &State, viewer: &Viewer, cache: &Cache, only: Option<&str>,
         });
     };
     Page::object(cache, 0, |o, page| {
-        let all = state.agents.values();
-        match only {
-            Some(id) => o.array("slaves", |a| state.agents.get(id).into_iter().for_each(|agent| a.written(|out| print(out, agent)))),
-            None if is_brief => o.array("slaves", |a| brief_agents(a, page, state, viewer, cache)),
-            None if viewer.sees_all_roles() => {
+        let allows = |agent: &&Arc<Agent>| filter.allows(agent, viewer);
+        let all = state.agents.values().filter(allows);
+        match filter.id {
+            Some(id) => o.array("slaves", |a| state.agents.get(id).filter(allows).into_iter().for_each(|agent| a.written(|out| print(out, agent)))),
+            None if filter.allows_all() && is_brief => o.array("slaves", |a| brief_agents(a, page, state, viewer, cache)),
+            None if filter.allows_all() && viewer.sees_all_roles() => {
                 let agents = cache.full_agents.serialize(("slaves", None), all.map(|agent| (agent, &())), &mut |out, (agent, ())| print(out, agent));
                 o.array("slaves", |a| agents.write(a, Some(page), |_| true));
             }
             None => o.array("slaves", |a| all.for_each(|agent| a.written(|out| print(out, agent)))),
         }
-        o.array("recovered_slaves", |a| recovered(a, state, only));
+        o.array("recovered_slaves", |a| recovered(a, state, filter.id));
     })
 }

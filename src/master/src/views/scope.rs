@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use libprocess::http::Query;
 use master_core::State;
-use master_core::state::{Framework, Task};
+use master_core::state::{Agent, Framework, Task};
+use outcomes::service::fingerprint;
+use resources::Resource;
 
 use super::cache::Cache;
 use super::viewer::Viewer;
@@ -22,11 +24,59 @@ pub struct Scope {
     agent: Option<String>,
     service: Option<String>,
     task: Option<String>,
+    /// A part of its ID, its name or its service's name.
+    containing: Option<String>,
+    /// It may be a replica of a service that has a task on the agent with this ID.
+    around_agent: Option<String>,
 }
 
-/// Whether a list of agents or frameworks is to leave out its long fields.
+/// Which agents `/slaves` lists. An agent must satisfy all conditions that are present.
+pub struct AgentFilter<'a> {
+    pub id: Option<&'a str>,
+    /// A part of its ID or its host name.
+    containing: Option<&'a str>,
+    has_reservation: bool,
+}
+
+/// Whether a response is to leave out its long fields.
 pub fn is_brief(query: &Query) -> bool {
     query.get("brief") == Some("true")
+}
+
+/// Whether `/frameworks` is to leave out the lists of the frameworks with a name.
+pub fn brief_names(query: &Query) -> impl Fn(&str) -> bool {
+    let is_brief = is_brief(query);
+    let exceptions = query.get("in_full").into_iter();
+    let exceptions: HashSet<_> = exceptions.flat_map(|names| names.split(',')).collect();
+    move |name| is_brief && !exceptions.contains(name)
+}
+
+impl<'a> AgentFilter<'a> {
+    pub fn new(query: &'a Query) -> Self {
+        Self {
+            id: query.get("slave_id"),
+            containing: query.get("containing"),
+            has_reservation: query.get("reserved") == Some("true"),
+        }
+    }
+
+    pub fn allows_all(&self) -> bool {
+        self.id.is_none() && self.containing.is_none() && !self.has_reservation
+    }
+
+    /// The caller looks up [`AgentFilter::id`].
+    pub fn allows(&self, agent: &Agent, viewer: &Viewer) -> bool {
+        let has_part = |part| {
+            agent.id.as_str().contains(part)
+                || agent.info.without_resources().hostname.contains(part)
+        };
+        let is_reserved = |one: &Resource| {
+            let reservation = one.reservations().last();
+            reservation.is_some_and(|one| viewer.sees_role(one.role()))
+        };
+        self.containing.is_none_or(has_part)
+            && (!self.has_reservation || agent.total_resources.iter().any(is_reserved))
+    }
 }
 
 impl Scope {
@@ -37,6 +87,8 @@ impl Scope {
             agent: get("only_agent"),
             service: get("only_service"),
             task: get("only_task"),
+            containing: get("only_containing"),
+            around_agent: get("only_around_agent"),
         }
     }
 
@@ -59,28 +111,40 @@ impl Scope {
 
     /// All frameworks and recovered agents stay. A registered agent stays for a task on it.
     fn narrow(&self, state: &State) -> State {
+        let nearby = self.around_agent.as_deref();
+        let nearby = nearby.map(|agent| services_on(state, agent));
+        let has = |task: &Arc<Task>| {
+            let is_nearby = |all: &HashSet<_>| all.contains(&service_fingerprint(task));
+            self.has(task) && nearby.as_ref().is_none_or(is_nearby)
+        };
+
         let mut narrowed = state.clone();
         let frameworks = state.frameworks.iter();
         narrowed.frameworks = frameworks
-            .map(|(id, framework)| (id.clone(), self.narrow_framework(framework)))
+            .map(|(id, framework)| (id.clone(), self.narrow_framework(framework, has)))
             .collect();
         for (id, framework) in state.completed_frameworks.iter() {
             if let Some(entry) = narrowed.completed_frameworks.get_mut(id) {
-                *entry = self.narrow_framework(framework);
+                *entry = self.narrow_framework(framework, has);
             }
         }
 
         let tasks = model::all_frameworks(&narrowed).flat_map(entities::all_tasks);
         let hosts = tasks.map(|task| task.agent_id.as_str());
-        let hosts: HashSet<_> = hosts.chain(self.agent.as_deref()).collect();
+        let named = self.agent.iter().chain(&self.around_agent);
+        let hosts: HashSet<_> = hosts.chain(named.map(String::as_str)).collect();
         let agents = hosts.into_iter().filter_map(|id| state.agents.get(id));
         narrowed.agents = agents.map(|one| (one.id.clone(), one.clone())).collect();
         narrowed
     }
 
-    fn narrow_framework(&self, framework: &Framework) -> Arc<Framework> {
+    fn narrow_framework(
+        &self,
+        framework: &Framework,
+        has: impl Fn(&Arc<Task>) -> bool,
+    ) -> Arc<Framework> {
         let is_chosen = allows(&self.framework, framework.id.as_str());
-        let has = |task: &Arc<Task>| is_chosen && self.has(task);
+        let has = |task: &Arc<Task>| is_chosen && has(task);
 
         let mut narrowed = framework.clone();
         let tasks = framework.tasks.iter().filter(|(_, task)| has(task));
@@ -98,7 +162,24 @@ impl Scope {
         allows(&self.task, task.id.as_str())
             && allows(&self.agent, task.agent_id.as_str())
             && self.service.as_ref().is_none_or(is_replica)
+            && (self.containing.as_deref()).is_none_or(|part| contains(task, part))
     }
+}
+
+fn contains(task: &Task, part: &str) -> bool {
+    let (task, _) = read_definition(task);
+    task.id.contains(part) || task.name.contains(part) || task.service().contains(part)
+}
+
+/// All tasks that a drain may take for the replicas of one service share it.
+fn service_fingerprint(task: &Task) -> u64 {
+    fingerprint(&read_definition(task).0.service())
+}
+
+fn services_on(state: &State, agent: &str) -> HashSet<u64> {
+    let tasks = model::all_frameworks(state).flat_map(entities::all_tasks);
+    let here = tasks.filter(|task| task.agent_id.as_str() == agent);
+    here.map(service_fingerprint).collect()
 }
 
 fn allows(condition: &Option<String>, id: &str) -> bool {

@@ -56,6 +56,16 @@ pub fn short_hostname(name: &str) -> &str {
     first.unwrap_or(name)
 }
 
+/// A text that the ID or the name of everything that `typed` may mean contains.
+pub fn certain_part(typed: &str) -> &str {
+    typed.split_once('…').map_or(typed, |(head, _)| head)
+}
+
+/// Whether `typed` means any of them. Otherwise the error needs all names, for its suggestion.
+pub fn has_match<T: Named>(items: &[T], typed: &str) -> bool {
+    items.iter().any(|item| quality(item, typed).is_some())
+}
+
 /// `node1` is not a beginning of `node10`: it is another machine's name.
 fn quality<T: Named>(item: &T, typed: &str) -> Option<Match> {
     let (id, name) = (item.id(), item.name());

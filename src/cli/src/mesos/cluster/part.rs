@@ -3,19 +3,35 @@
 use super::{Cluster, Snapshot, add_names, names};
 use crate::mesos::Failure;
 use crate::mesos::client::Scope;
-use crate::mesos::model::Agent;
+use crate::mesos::model::{Agent, Task};
 
 impl Cluster {
-    /// Like [`Cluster::all_agents`], but their reservations may be missing.
-    pub async fn brief_agents(&self) -> Result<Vec<Agent>, Failure> {
-        let mut agents = self.master.brief_agents().await?;
+    /// At least the agents with this part in their ID or host name, and the removed ones. Their
+    /// reservations may be missing.
+    pub async fn agents_containing(&self, part: &str) -> Result<Vec<Agent>, Failure> {
+        let mut agents = self.master.agents_containing(part).await?;
         agents.extend(self.master.removed_agents().await.unwrap_or_default());
         Ok(agents)
     }
 
+    /// Like [`Cluster::agents_containing`], with all that a typed name may mean.
+    pub async fn agents_like(&self, typed: &str) -> Result<Vec<Agent>, Failure> {
+        let agents = self.agents_containing(names::certain_part(typed)).await?;
+        if names::has_match(&agents, typed) {
+            return Ok(agents);
+        }
+        self.agents_containing("").await
+    }
+
     /// The agent that a typed name means. Its reservations may be missing.
     pub async fn find_agent(&self, typed: &str) -> Result<Agent, Failure> {
-        names::find(&self.brief_agents().await?, typed).cloned()
+        names::find(&self.agents_like(typed).await?, typed).cloned()
+    }
+
+    /// At least the tasks that a typed name may mean, or whose service it may mean.
+    pub async fn tasks_like(&self, typed: &str) -> Result<Vec<Task>, Failure> {
+        let scope = Scope::containing(names::certain_part(typed));
+        self.master.tasks_in(scope).await
     }
 
     /// All frameworks, and at least the tasks in this scope, their agents and the recovering ones.

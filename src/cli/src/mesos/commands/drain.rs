@@ -17,9 +17,9 @@ use std::time::Duration;
 
 pub use self::selection::Selection;
 pub use self::undrain::Undrain;
-use crate::mesos::client::Write;
+use crate::mesos::client::{Scope, Write};
 use crate::mesos::cluster::Cluster;
-use crate::mesos::cluster::names::Named as _;
+use crate::mesos::cluster::names::{Named as _, Prefix};
 use crate::mesos::model::{Agent, AgentState, name_and_id};
 use crate::mesos::output::plan::{Preview, Touched};
 use crate::mesos::output::time;
@@ -99,8 +99,15 @@ impl Target {
         effect: &str,
         undo: Undo,
     ) -> Result<Option<Agent>, Failure> {
-        let snapshot = cluster.snapshot().await?;
-        let agent = self.preview.find(&snapshot.agents, &self.agent)?;
+        let candidates = cluster.agents_like(&self.agent).await?;
+        let id = &self.preview.find(&candidates, &self.agent)?.id;
+        // Only the warnings about lost replicas need the tasks of other agents.
+        let scope = match undo {
+            Undo::Possible => Scope::agent(id),
+            Undo::Impossible => Scope::around_agent(id),
+        };
+        let snapshot = cluster.snapshot_of(scope).await?;
+        let agent = Prefix::Refuse.find(&snapshot.agents, id)?;
         // The name of a reinstalled machine could mean its dead agent or its new one.
         let namesake = snapshot.agents.iter().find(|other| {
             other.state == AgentState::Unreachable
@@ -335,7 +342,7 @@ async fn progress(cluster: &Cluster, id: &str) -> Result<Progress, Failure> {
         AgentState::Drained | AgentState::Gone => return Ok(Progress::Reached(state)),
         AgentState::Recovering | AgentState::Unreachable => format!("the agent, which is {state}"),
         AgentState::Draining => {
-            let mut tasks = cluster.master.tasks(None).await?;
+            let mut tasks = cluster.master.tasks_in(Scope::agent(id)).await?;
             tasks.retain(|task| task.slave_id == id && task.is_current());
             let some: Vec<_> = tasks.iter().take(3).map(|task| task.id()).collect();
             let more = if tasks.len() > some.len() {

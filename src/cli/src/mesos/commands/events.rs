@@ -246,7 +246,7 @@ impl Query {
             self.agent = Some(cluster.find_agent(typed).await?.id);
         }
         if let Some(prefix) = &self.task {
-            let tasks = cluster.master.tasks(None).await?;
+            let tasks = cluster.tasks_like(prefix).await?;
             if !tasks.iter().any(|task| task.id.starts_with(prefix)) {
                 crate::mesos::output::note(&format!(
                     "Warning: no task's ID begins with '{prefix}'"

@@ -1,5 +1,7 @@
 //! `mesos framework`.
 
+use std::collections::HashSet;
+
 use outcomes::version::GROUP_LABEL;
 
 use crate::mesos::Failure;
@@ -106,10 +108,19 @@ fn held<'a>(snapshot: &'a Snapshot, framework: &'a Framework) -> Touched<'a> {
     }
 }
 
-/// It has all agents, because any of them can have a reservation of the framework's roles.
+/// It has the agents of the framework's tasks, and all that may have a reservation of its roles.
 async fn snapshot_of(cluster: &Cluster, framework: &Framework) -> Result<Snapshot, Failure> {
-    let tasks = cluster.master.tasks_in(Scope::framework(&framework.id));
-    let (agents, mut tasks) = tokio::try_join!(cluster.all_agents(), tasks)?;
+    let (master, scope) = (&cluster.master, Scope::framework(&framework.id));
+    let mut tasks = master.tasks_in(scope).await?;
+    let mut agents = master.agents_with_reservations().await?;
+
+    // Apache Mesos has listed all agents already.
+    let listed: HashSet<_> = agents.iter().map(|agent| agent.id.clone()).collect();
+    if tasks.iter().any(|task| !listed.contains(&task.slave_id)) {
+        let hosts = master.agents_in(scope).await?.into_iter();
+        agents.extend(hosts.filter(|agent| !listed.contains(&agent.id)));
+        agents.extend(master.removed_agents().await.unwrap_or_default());
+    }
     let frameworks = vec![framework.clone()];
     add_names(&mut tasks, &agents, &frameworks);
     Ok(Snapshot {

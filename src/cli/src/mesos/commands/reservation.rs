@@ -124,6 +124,20 @@ pub fn table(reservations: &[Reserved]) -> Table {
 }
 
 impl Filter {
+    /// At least the agents that [`Filter::apply`] needs.
+    async fn read(&self, cluster: &Cluster) -> Result<Vec<Agent>, Failure> {
+        let Some(typed) = &self.agent else {
+            return cluster.master.agents_with_reservations().await;
+        };
+        match cluster.find_agent(typed).await {
+            Ok(agent) if !agent.pid.is_empty() => {
+                cluster.master.admitted_agents(Some(&agent.id)).await
+            }
+            // Among the registered agents alone, the name may mean another.
+            _ => cluster.agents().await,
+        }
+    }
+
     fn apply(&self, agents: &[Agent]) -> Result<Vec<Reserved>, Failure> {
         let mut found = match &self.agent {
             Some(typed) => of(names::find(agents, typed)?),
@@ -202,7 +216,7 @@ async fn remove(cluster: &Cluster, call: Write<'_>, touched: &Touched<'_>) -> Re
 impl Listing {
     async fn print(&self, cluster: &Cluster, wanted: fn(&Reserved) -> bool) -> Result<(), Failure> {
         let list = async |cluster: &Cluster| {
-            let mut found = self.filter.apply(&cluster.agents().await?)?;
+            let mut found = self.filter.apply(&self.filter.read(cluster).await?)?;
             found.retain(wanted);
             cluster.format.text(&found, &table(&found))
         };

@@ -256,6 +256,12 @@ fn scope_of(typed: &str) -> Scope<'_> {
     Scope::service(typed.rsplit_once('@').map_or(typed, |(name, _)| name))
 }
 
+/// At least the services that `typed` may mean, also as a prefix.
+fn scope_like(typed: &str) -> Scope<'_> {
+    let part = names::certain_part(typed);
+    Scope::containing(part.split_once('@').map_or(part, |(name, _)| name))
+}
+
 /// Only the v1 API says why a task ended, and it may need credentials that the other endpoints do not.
 /// Its refusal is returned too.
 async fn state(
@@ -285,8 +291,8 @@ struct Listed {
     refusal: Option<Failure>,
 }
 
-/// The services, and the number of [`recovering_agents`]. If `typed` is a whole name or ID, only
-/// the services with that name are read.
+/// The services, and the number of [`recovering_agents`]. With `typed`, it may have only the
+/// services which that can mean.
 async fn read(
     cluster: &Cluster,
     framework: Option<&str>,
@@ -294,8 +300,13 @@ async fn read(
 ) -> Result<(Vec<Service>, usize), Failure> {
     let scope = typed.map(scope_of).unwrap_or_default();
     let mut listed = read_in(cluster, framework, scope).await?;
-    if typed.is_some_and(|typed| !listed.services.iter().any(|one| one.is_exactly(typed))) {
-        listed = read_in(cluster, framework, Scope::default()).await?;
+    if let Some(typed) = typed
+        && !listed.services.iter().any(|one| one.is_exactly(typed))
+    {
+        listed = read_in(cluster, framework, scope_like(typed)).await?;
+        if !names::has_match(&listed.services, typed) {
+            listed = read_in(cluster, framework, Scope::default()).await?;
+        }
     }
 
     if let Some(failure) = listed.refusal {

@@ -224,7 +224,7 @@ pub async fn choose_replica(
         frameworks,
         mut tasks,
         ..
-    } = cluster.snapshot().await.ok()?;
+    } = cluster.snapshot_of(Scope::containing(typed)).await.ok()?;
     tasks.retain(|task| {
         task.state == TaskState::Running && (task.name == typed || task.service == typed)
     });

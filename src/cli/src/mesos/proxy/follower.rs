@@ -199,7 +199,7 @@ async fn leader_id(master: &Server) -> Result<String, Failure> {
 }
 
 async fn read_agents(master: &Server) -> Result<Vec<proxy_core::Agent>, Failure> {
-    let mut agents = master.admitted_agents(None).await?;
+    let mut agents = master.brief_agents().await?;
     master.mark_disconnected(&mut agents).await?;
 
     let convert = |agent: model::Agent| proxy_core::Agent {

@@ -120,7 +120,8 @@ async fn await_volumes(
     }
 
     // The task would wait for a service's volume, and then keep a replica from starting.
-    let lists = lists::read(cluster).await?;
+    let name = service.map(|one| one.name.as_str());
+    let lists = lists::read(cluster, name.as_slice()).await?;
     let is_own = |framework: &Framework| service.is_some_and(|one| one.name == framework.name);
     let (own, others): (Vec<_>, Vec<_>) = lists.frameworks.iter().partition(|one| is_own(one));
     let running = own.into_iter().filter(|one| !one.is_stopped());

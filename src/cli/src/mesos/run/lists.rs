@@ -12,8 +12,10 @@ use crate::mesos::{Failure, Kind};
 /// They have separate passwords, and a scheduler has that of the first.
 const APIS: [&str; 2] = ["/api/v1/scheduler", "/api/v1"];
 
+/// Only the frameworks with these names are certain to have their tasks.
+///
 /// Fails as [`Kind::Unreachable`] if the lists cannot be trusted yet.
-pub async fn read_once(master: &Server) -> Result<Lists, Failure> {
+pub async fn read_once(master: &Server, names: &[&str]) -> Result<Lists, Failure> {
     let mut agents = master.brief_agents().await?;
     let has_registry =
         agents.is_empty() && api_status(master).await? == StatusCode::METHOD_NOT_ALLOWED;
@@ -21,7 +23,7 @@ pub async fn read_once(master: &Server) -> Result<Lists, Failure> {
         // The recovery may have ended since the first list.
         agents = master.brief_agents().await?;
     }
-    let frameworks = master.get("/master/frameworks").await?;
+    let frameworks = master.frameworks_with_tasks_of(names).await?;
     master.mark_disconnected(&mut agents).await?;
 
     let agents = agents.into_iter().map(|agent| Agent {
@@ -44,9 +46,9 @@ pub async fn read_once(master: &Server) -> Result<Lists, Failure> {
 }
 
 /// Waits until a leader responds with lists that can be trusted.
-pub async fn read(cluster: &mut Cluster) -> Result<Lists, Failure> {
+pub async fn read(cluster: &mut Cluster, names: &[&str]) -> Result<Lists, Failure> {
     loop {
-        match read_once(&cluster.master).await {
+        match read_once(&cluster.master, names).await {
             Ok(lists) => return Ok(lists),
             Err(failure) => cluster.recover(failure).await?,
         }

@@ -1,11 +1,12 @@
 //! `mesos run --replicas`: finds or creates the service's framework, and logs what happens to its replicas.
 
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use mesos_sdk::v1::types::{FrameworkId, Labels};
 use service_core::Definition;
-use service_core::lists::{Agent, Framework};
+use service_core::lists::{Agent, Framework, Lists};
 use service_core::scheduler::{Goal, Input, Start};
 use service_core::startup::{self, Claim, Decision, Origin, Subscription};
 use service_core::takeover::{Permissions, Refusal};
@@ -221,9 +222,13 @@ impl<'a> Service<'a> {
         )));
     }
 
+    async fn lists(&self) -> Result<Rc<Lists>, Failure> {
+        self.context.cluster.lists([&self.definition().name]).await
+    }
+
     /// The framework, if the master lists another process as its scheduler.
     async fn successor(&self, own_id: &str) -> Option<Box<Framework>> {
-        let lists = self.context.cluster.lists().await.ok()?;
+        let lists = self.lists().await.ok()?;
         self.core.successor(&lists, own_id).cloned().map(Box::new)
     }
 
@@ -234,7 +239,7 @@ impl<'a> Service<'a> {
         let started = Instant::now();
         let mut has_reported = false;
         loop {
-            let lists = cluster.lists().await?;
+            let lists = self.lists().await?;
             let record = self.member.and_then(Member::record);
             match self.core.decide(&lists, record.as_ref()) {
                 Ok(Decision::Subscribe(mut subscription)) => {
@@ -283,7 +288,7 @@ impl<'a> Service<'a> {
     }
 
     async fn claim_name(&self, own_id: &str) -> Result<bool, Failure> {
-        let lists = self.context.cluster.lists().await?;
+        let lists = self.lists().await?;
         match self.core.claim(&lists, own_id) {
             Claim::Granted => Ok(true),
             Claim::Lost => Ok(false),

@@ -1,6 +1,7 @@
 //! What all frameworks of one process share: the leader detector, and the readings of the master's lists.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -25,6 +26,8 @@ pub struct SharedCluster {
     pub relay: SharedRelay,
     cluster: RefCell<Cluster>,
     lists: Reading<Lists>,
+    /// The services for which `lists` has been asked. One reading serves several of them.
+    names: RefCell<BTreeSet<String>>,
     agents: Reading<ListedAgents>,
     roles: Reading<ListedRoles>,
     agent_timeout: Coalesced<Option<Duration>>,
@@ -46,6 +49,7 @@ impl SharedCluster {
             relay: SharedRelay::default(),
             cluster: RefCell::new(cluster),
             lists: Coalesced::default(),
+            names: RefCell::default(),
             agents: Coalesced::default(),
             roles: Coalesced::default(),
             agent_timeout: Coalesced::default(),
@@ -85,11 +89,19 @@ impl SharedCluster {
         answers(master).await
     }
 
-    /// Waits for as long as no master leads, or the leader is recovering.
-    pub async fn lists(&self) -> Result<Rc<Lists>, Failure> {
+    /// With the tasks of these services. Waits for as long as no master leads, or the leader is
+    /// recovering.
+    pub async fn lists(
+        &self,
+        services: impl IntoIterator<Item = &String>,
+    ) -> Result<Rc<Lists>, Failure> {
+        self.names
+            .borrow_mut()
+            .extend(services.into_iter().cloned());
         let request = async {
-            let mut cluster = self.cluster();
-            let lists = lists::read(&mut cluster).await;
+            let (mut cluster, names) = (self.cluster(), self.names.borrow().clone());
+            let names: Vec<_> = names.iter().map(String::as_str).collect();
+            let lists = lists::read(&mut cluster, &names).await;
             self.cluster.replace(cluster);
             lists
         };

@@ -67,7 +67,7 @@ pub async fn run(
         diff.wait_at_most(limit).await?;
     }
 
-    let lists = lists::read_once(&diff.cluster.master).await?;
+    let lists = lists::read_once(&diff.cluster.master, &names_of(&diff.definitions)).await?;
     if let Some(agent) = lists.recovering_agents().next() {
         note(&format!(
             "Warning: services on agents that have not reregistered, such as {}, are not known.",
@@ -89,6 +89,10 @@ pub async fn run(
             counted(count, "service")
         ))),
     }
+}
+
+fn names_of(definitions: &Definitions) -> Vec<&str> {
+    definitions.keys().map(String::as_str).collect()
 }
 
 impl Diff {
@@ -158,7 +162,7 @@ impl Diff {
         let mut healthy_since = BTreeMap::new();
         loop {
             let asked = Instant::now();
-            let lists = lists::read(&mut self.cluster).await?;
+            let lists = lists::read(&mut self.cluster, &names_of(&self.definitions)).await?;
             let removed = match self.definitions.values().any(|one| one.replicas() == 0) {
                 true => self.cluster.master.removed_agents().await,
                 false => Ok(Vec::new()),

@@ -9,7 +9,7 @@ use outcomes::{Condition, Observation, UpdateState};
 use proto::mesos::TaskState;
 use service_core::volume_claims;
 
-use super::{Service, advice, forgotten, scope_of, stored_image};
+use super::{Service, advice, forgotten, scope_like, scope_of, stored_image};
 use crate::mesos::client::Scope;
 use crate::mesos::cluster::names::Prefix;
 use crate::mesos::cluster::{Cluster, Snapshot};
@@ -176,8 +176,14 @@ pub async fn wait(
             (Verdict::Wait, Ok((service, _))) => progress(&service),
             // The first start of the service may still be on its way.
             (Verdict::Wait, Err(failure)) => failure.and("Waiting for it").to_string(),
-            (verdict, found) => {
-                let (service, _) = found?;
+            (_, Err(failure)) => {
+                // Only all names allow a suggestion for a typing error.
+                let (time, state) = read_in(cluster, Scope::default()).await?;
+                return Err(find(time, &state, typed, framework)
+                    .err()
+                    .unwrap_or(failure));
+            }
+            (verdict, Ok((service, _))) => {
                 let result =
                     result(&verdict, &service).and_then(|()| check_pulls(&service, &state));
                 return Ok((service.id, result));
@@ -208,7 +214,7 @@ pub async fn at_most<T>(
     })
 }
 
-/// Reads the whole cluster only while the service is missing, for the names that may be meant.
+/// While the service is missing, it reads those whose names begin alike, for the message.
 async fn read(
     cluster: &Cluster,
     typed: &str,
@@ -218,11 +224,11 @@ async fn read(
     match find(time, &state, typed, framework) {
         // Any agent whose tasks the leader does not know could have a replica.
         Ok((service, _)) if service.is_exactly(typed) && service.summary.wanted == Some(0) => {
-            state.agents = cluster.all_agents().await?;
+            state.agents = cluster.agents_containing("").await?;
             Ok((time, state))
         }
         Ok((service, _)) if service.is_exactly(typed) => Ok((time, state)),
-        _ => read_in(cluster, Scope::default()).await,
+        _ => read_in(cluster, scope_like(typed)).await,
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use libprocess::http::StatusCode;
 
-use crate::mesos::client::KillTask;
+use crate::mesos::client::{KillTask, Scope};
 use crate::mesos::cluster::names::Named as _;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{AgentState, Task, TaskState, name_or};
@@ -87,7 +87,7 @@ impl Report {
 impl Kill {
     pub async fn run(&self, mut cluster: Cluster) -> Result<(), Failure> {
         check_route(&cluster).await?;
-        let snapshot = cluster.snapshot().await?;
+        let (snapshot, agent) = self.read(&cluster).await?;
         let chosen = self
             .choose(&snapshot)
             .map_err(|failure| self.advise(failure))?;
@@ -102,7 +102,8 @@ impl Kill {
             return Ok(());
         }
         if self.force && !self.preview.yes && !running.is_empty() {
-            force::check_unchanged(&running, &others, &cluster.snapshot().await?)?;
+            let scope = agent.as_deref().map_or_default(Scope::agent);
+            force::check_unchanged(&running, &others, &cluster.snapshot_of(scope).await?)?;
         }
         let mut report = Report {
             format: cluster.format,
@@ -130,6 +131,19 @@ impl Kill {
             })?;
         }
         report.finish()
+    }
+
+    /// One whole ID needs only the tasks of its agent, whose ID is then returned too.
+    async fn read(&self, cluster: &Cluster) -> Result<(Snapshot, Option<String>), Failure> {
+        if let ([typed], None, None) = (&self.tasks[..], &self.framework, &self.agent)
+            && let [task] = &cluster.master.tasks(Some(typed)).await?[..]
+        {
+            let snapshot = cluster.snapshot_of(Scope::agent(&task.slave_id)).await?;
+            if snapshot.tasks.iter().any(|listed| is_same(listed, task)) {
+                return Ok((snapshot, Some(task.slave_id.clone())));
+            }
+        }
+        Ok((cluster.snapshot().await?, None))
     }
 
     /// In `--wait 5m`, the duration is read as one more task.

@@ -75,7 +75,7 @@ async fn select(
         Some(typed) => Some(names::find(&cluster.frameworks().await?, typed)?.id.clone()),
         None => None,
     };
-    let mut tasks = cluster.master.tasks(None).await?;
+    let mut tasks = cluster.tasks_like(name).await?;
     let mut selection = Selection {
         name: name.to_owned(),
         framework,
@@ -83,6 +83,7 @@ async fn select(
     };
     selection.is_prefix = !tasks.iter().any(|task| selection.has(task));
     if !tasks.iter().any(|task| selection.has(task)) {
+        tasks = cluster.master.tasks(None).await?;
         tasks.extend(crate::mesos::cluster::forgotten::search(cluster, name).await?);
     }
     let hint = stout::names::hint(name, tasks.iter().map(Task::name));
@@ -104,7 +105,7 @@ pub async fn suggest_all(cluster: &Cluster, name: &str, failure: Failure) -> Fai
         framework: None,
         is_prefix: true,
     };
-    let tasks = cluster.master.tasks(None).await.unwrap_or_default();
+    let tasks = cluster.tasks_like(name).await.unwrap_or_default();
     if tasks.iter().filter(|task| selection.has(task)).count() < 2 {
         return failure;
     }
@@ -232,7 +233,7 @@ async fn follow(
         }
         tokio::time::sleep_until(next).await;
         let began = Instant::now();
-        tasks = list(&mut cluster).await?;
+        tasks = list(&mut cluster, &selection.name).await?;
         tasks.retain(|task| selection.has(task));
         pause = watch::pause_after(began.elapsed());
         let is_awaited = |task: &Task| task.is_current() || !seen.contains(&run_of(task));
@@ -242,10 +243,10 @@ async fn follow(
     }
 }
 
-/// All tasks. Outlasts a change of leader.
-async fn list(cluster: &mut Rc<Cluster>) -> Result<Vec<Task>, Failure> {
+/// At least the tasks that this name means. Outlasts a change of leader.
+async fn list(cluster: &mut Rc<Cluster>, name: &str) -> Result<Vec<Task>, Failure> {
     loop {
-        match cluster.master.tasks(None).await {
+        match cluster.tasks_like(name).await {
             Ok(tasks) => return Ok(tasks),
             Err(failure) => Rc::make_mut(cluster).recover(failure).await?,
         }

@@ -91,7 +91,7 @@ impl Supervisor {
         read: Definitions,
         files: &mut Files,
     ) -> Result<String, Failure> {
-        let lists = timeout(RELOAD_TIMEOUT, self.group.cluster.lists()).await;
+        let lists = timeout(RELOAD_TIMEOUT, self.group.cluster.lists(read.keys())).await;
         let lists = lists.unwrap_or_else(|_| Err(Kind::Unreachable.because("No master responds")));
         let lists = lists.map_err(|failure| failure.and("Nothing was applied"))?;
         files.history.add(&read);
