@@ -7,11 +7,13 @@ import tempfile
 from .. import limits, sides
 from ..large.generator import Size
 from ..masters import AGENTS
+from .driver import driver
 from .output import output
 from .reads import TASK_SHOW, reads
 from .starts import starts
 
-ROWS = os.environ.get("BENCH_ROWS", "reads,starts,output").split(",")
+ALL_ROWS = ["reads", "starts", "output", "driver"]
+ROWS = os.environ.get("BENCH_ROWS", ",".join(ALL_ROWS)).split(",")
 SERVICES = int(os.environ.get("BENCH_SERVICES", "500"))
 FRAMEWORKS = int(os.environ.get("BENCH_FRAMEWORKS", "1"))
 
@@ -25,7 +27,7 @@ def misses_of_reads(side: str, directory: pathlib.Path) -> list[str]:
 
 
 def tools() -> int:
-    unknown = set(ROWS) - {"reads", "starts", "output"}
+    unknown = set(ROWS) - set(ALL_ROWS)
     assert not unknown, f"BENCH_ROWS has unknown rows: {sorted(unknown)}"
 
     misses = []
@@ -41,4 +43,7 @@ def tools() -> int:
             if "output" in ROWS:
                 print(f"\nOutput; {sides.name(side)}'s master and agent")
                 output(side, directory)
+            if "driver" in ROWS:
+                print(f"\nReconciled updates; {sides.name(side)}'s master")
+                driver(side)
     return sides.verdict(misses)

@@ -1,6 +1,7 @@
 """The commands that read a cluster of the load generator's agents and tasks."""
 
 import contextlib
+import os
 import pathlib
 import time
 
@@ -10,17 +11,22 @@ from harness.cluster import Daemon
 from harness.sim_agent import SimAgent
 from harness.slow_link import SlowLink
 from harness.waiting import eventually
+from suites.tools.support.load_balancer import HAPROXY, LoadBalancer
 
 from .. import sides
 from ..large.generator import Size, generator
 from ..large.small_tasks import register
-from ..masters import running
+from ..masters import cpu, running
 from ..services import SECONDS, peak_megabytes
 from .cost import measure, resident_megabytes
 
+#: The proxy reads all tasks again once a minute.
+PROXY_SECONDS = int(os.environ.get("BENCH_SECONDS", "65"))
 TASK_SHOW = "task show {task}"
 COMMANDS = [
     TASK_SHOW,
+    "task show {task:.40}",
+    "task kill {task} --plan",
     "service show {service}@{framework}",
     "service show own --wait",
     "agent show {agent}",
@@ -36,7 +42,8 @@ COMMANDS = [
     "reservation list",
     "master status",
     "__names__ agent show node",
-    "__names__ service show team",
+    "__names__ service show {service}",
+    "__names__ task show {service}",
 ]
 
 
@@ -44,7 +51,7 @@ def names(master: Daemon) -> dict[str, str]:
     """The values of the fields in COMMANDS."""
     (task,) = http.get_json(master.address, "/tasks?limit=1")["tasks"]
     fields = {"task": "id", "service": "name", "framework": "framework_id", "agent": "slave_id"}
-    return {name: task[key] for name, key in fields.items()}
+    return {name: task[key] for name, key in fields.items()} | {"role": task["role"]}
 
 
 def start_own_service(mesos: Mesos, master: Daemon, cleanup: contextlib.ExitStack) -> None:
@@ -58,6 +65,21 @@ def start_own_service(mesos: Mesos, master: Daemon, cleanup: contextlib.ExitStac
     time.sleep(2)
     idle, peak = resident_megabytes(process.pid), peak_megabytes(process.pid)
     print(f"  mesos run with one service: {idle:.0f} MB when idle, {peak:.0f} MB at its peak")
+
+
+def start_proxy(mesos: Mesos, master: Daemon, service: str, role: str) -> None:
+    """It has one route, to a service of the generator."""
+    started = time.monotonic()
+    with LoadBalancer(mesos, service, role=role) as proxy:
+        eventually(lambda: "Added" in proxy.sees(""), SECONDS, "the route has servers", 0.05)
+        seconds, before = time.monotonic() - started, cpu(master)
+        time.sleep(PROXY_SECONDS)
+        share = (cpu(master) - before) / PROXY_SECONDS
+        idle, peak = resident_megabytes(proxy.process.pid), peak_megabytes(proxy.process.pid)
+    print(
+        f"  mesos proxy: servers after {seconds:.1f} s, {idle:.0f} MB when idle, {peak:.0f} MB "
+        f"at its peak; the master then uses {share:.1%} of a core"
+    )
 
 
 def reads(side: str, size: Size, directory: pathlib.Path) -> dict[str, float]:
@@ -84,6 +106,10 @@ def reads(side: str, size: Size, directory: pathlib.Path) -> dict[str, float]:
             cost = measure(mesos, words, master)
             figures = f"{cost.seconds:9.3f}{megabytes[command]:9.2f}{cost.peak_megabytes:9.0f}"
             print(f"  {command:36}{figures}{cost.daemon_cpu:12.3f}", flush=True)
+        if HAPROXY:
+            start_proxy(mesos, master, fields["service"], fields["role"])
+        else:
+            print("  mesos proxy: not measured, because haproxy is not installed")
     return megabytes
 
 
