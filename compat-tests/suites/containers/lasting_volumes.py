@@ -151,6 +151,27 @@ def test_a_path_that_is_mapped_to_itself_is_read_only_unless_it_has_the_sandbox(
         assert site.run(f"rm {tmp_path}/rows; cat {tmp_path}/rows", volumes) == "row"
 
 
+def test_a_read_only_path_that_is_mapped_to_itself_spares_the_volumes_in_it(target, tmp_path):
+    app, outside = tmp_path / "app", tmp_path / "outside"
+    (app / "logs").mkdir(parents=True)
+    outside.mkdir()
+    (app / "link").symlink_to(outside)
+    (tmp_path / "alias").symlink_to(app / "logs")
+
+    with agent_with_volumes(target=target) as site:
+
+        def run(command, path, mode):
+            volumes = [mapped(app, str(app), "RO"), mapped(path, str(path), mode)]
+            return site.run(command, with_volumes(*volumes))
+
+        for path in (app / "logs", tmp_path / "alias"):
+            run(f"echo {path.name} >>{path}/lines", path, "RW")
+        assert (app / "logs/lines").read_text() == "logs\nalias\n"
+
+        (outside / "rows").write_text("row")
+        assert run(f"cat {app}/link/rows", app / "link", "RO") == "row"
+
+
 def with_executors_volume(name, one):
     def make(offer):
         task = in_custom_executor(name, "true")(offer)

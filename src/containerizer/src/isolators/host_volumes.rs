@@ -170,6 +170,21 @@ fn in_parent_volume(config: &ContainerConfig, path: &Path) -> Option<(PathBuf, M
     })
 }
 
+/// Whether `path`, at which the container has `volume`, contains its sandbox or another volume.
+/// A read-only mount there would stop their writes, and refuse a link on the way to them.
+fn covers_others(config: &ContainerConfig, volume: &Volume, path: &Path) -> bool {
+    let Ok(real) = path.canonicalize() else { return true };
+    let leads_into = |other: &Path| other.canonicalize().is_ok_and(|to| to.starts_with(&real));
+    let is_covered = |other: &Volume| {
+        let at = Path::new(&other.container_path);
+        let is_written = at.is_absolute() && other.mode() == Mode::Rw;
+        other != volume && (at.starts_with(path) || (is_written && leads_into(at)))
+    };
+
+    let mut volumes = config.container_info.iter().flat_map(|info| &info.volumes);
+    leads_into(Path::new(&config.directory)) || volumes.any(is_covered)
+}
+
 fn mount(
     volume: &Volume,
     config: &ContainerConfig,
@@ -208,9 +223,8 @@ fn mount(
         }
     };
     let target = mount_point(config, sandbox_directory, &volume.container_path, source.is_dir())?;
-    // A path that is mapped to itself needs a mount only to be read-only. The task's sandbox must stay writable.
-    let has_sandbox = || source.canonicalize().and_then(|real| Ok(sandbox.canonicalize()?.starts_with(real))).unwrap_or(true);
-    if source != target || (read_only && !has_sandbox()) {
+    // A path that is mapped to itself needs a mount only to be read-only.
+    if source != target || (read_only && !covers_others(config, volume, &source)) {
         mounts.push(rootfs::bind(&source, &target, libc::MS_REC | if read_only { libc::MS_RDONLY } else { 0 }));
     }
     Ok(mounts)
