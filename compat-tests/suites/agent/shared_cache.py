@@ -1,12 +1,15 @@
 """An agent uses and clears only its own subdirectory of `--fetcher_cache_dir`."""
 
 import pathlib
+import tempfile
 import uuid
 from collections.abc import Callable
 
 import pytest
 
+from harness import cgroups
 from harness.batch import Batch
+from harness.linux_agent import linux_agent
 from harness.own_cluster import OwnCluster
 from harness.preflight import preflight
 
@@ -66,3 +69,11 @@ def test_a_start_deletes_only_the_agents_own_files(daemons: Daemons, tmp_path: p
     (cache / "alice").mkdir()
     (cache / "alice/c7-app.tar").touch()
     assert f"earlier agents have cached, such as {cache}/alice/c7-app.tar" in warnings()
+
+
+@pytest.mark.skipif(bool(cgroups.why_not()), reason=str(cgroups.why_not()))
+def test_a_cache_that_is_closed_to_a_tasks_user_does_not_fail_the_task() -> None:
+    uris = [{"value": "/etc/passwd", "cache": True}]
+    with tempfile.TemporaryDirectory() as closed, linux_agent(fetcher_cache_dir=closed) as site:
+        for _ in range(2):
+            assert site.run("stat -c %U passwd", uris=uris, user="nobody") == "nobody\n"

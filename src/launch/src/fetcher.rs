@@ -108,6 +108,7 @@ fn run(environment: &BTreeMap<String, String>) -> Result<(), String> {
     if let Some(user) = &info.user {
         switch_user(user).map_err(|_| format!("Fetcher could not execute `os::su()` for user '{user}'"))?;
     }
+    bypass_closed_cache(&mut info);
     let fetcher = Fetcher { info: &info, volumes };
     for item in &info.items {
         let uri = &item.uri.value;
@@ -136,6 +137,17 @@ fn create_cache_directory(info: &mut FetcherInfo) -> Result<(), String> {
             Ok(())
         }
         made => made.map_err(|error| error.to_string()),
+    }
+}
+
+/// The operator may have closed `--fetcher_cache_dir` to other users. Call it as the task's user.
+fn bypass_closed_cache(info: &mut FetcherInfo) {
+    let Some(directory) = &info.cache_directory else { return };
+    let is_used = info.items.iter().any(|item| item.action() != Action::BypassCache);
+    let is_denied = |error: std::io::Error| error.kind() == std::io::ErrorKind::PermissionDenied;
+    if is_used && std::fs::metadata(directory).is_err_and(is_denied) {
+        warning!("Fetching past the cache: a directory above '{directory}' is closed to this user");
+        info.items.iter_mut().for_each(|item| item.set_action(Action::BypassCache));
     }
 }
 
