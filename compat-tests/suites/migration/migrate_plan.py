@@ -169,7 +169,8 @@ def test_an_older_release_is_identified_and_has_only_the_documented_changes(daem
     migrate = Migrate(tmp_path, master.address)
     plan = migrate.report("plan")
     assert of_machines(plan, "not_checked") == {} and of_tasks(plan) == {"no_checkpoint": ["web"]}
-    warnings = list(of_machines(plan, "warning"))
+    firewall, *warnings = sorted(of_machines(plan, "warning"))
+    assert firewall.startswith("--firewall_rules leaves")
     assert all(message.startswith("since Mesos 1.") for message in warnings) and bool(warnings) == (release not in ("1.9.0", "1.10.0"))
     assert [machine["description"] for machine in migrate.report("status")["machines"]] == [f"Apache Mesos {release}"] * 2
     master.kill()
