@@ -215,6 +215,17 @@ check_agent_beside_master() {
   fi
 }
 
+# In another work directory, the agent would lose its ID and its tasks. For a running agent,
+# mesos-preflight has this rule.
+check_settings_of_apaches_rpm() {
+  [ -e /usr/share/mesos-replaced-apache-rpm ] || return 0
+  if [ "$(release)" != 0.10 ] || is_installed; then return; fi
+  for file in /etc/mesos-slave/* /etc/default/mesos-slave; do
+    [ ! -e "$file" ] || fail "Release 0.10 would read $file, which $SERVICE does not use" \
+      "and which can change its work directory or its master: remove the file"
+  done
+}
+
 # Fails on any problem that does not match the pattern $1.
 run_preflight() {
   if [ -z "$pid" ]; then
@@ -223,6 +234,7 @@ run_preflight() {
       echo "$SERVICE is not running: only a link in its --work_dir can stop the rollback"
       check_link
     else
+      [ "$DIRECTION $DAEMON" != "rollback agent" ] || check_settings_of_apaches_rpm
       echo "$SERVICE is not running: it will be started without a check"
     fi
     echo stopped
