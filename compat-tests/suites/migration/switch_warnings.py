@@ -17,6 +17,7 @@ from harness.own_cluster import OwnCluster
 from harness.persistent_volumes import volume
 from harness.preflight import preflight
 from harness.sim_agent import SimAgent
+from harness.takeover import EARLIER, node  # noqa: F401
 from harness.waiting import eventually
 from suites.migration.support.migrate import Migrate, of_machines, of_tasks
 from suites.migration.support.volume_launches import SLEEP, places, running, start
@@ -243,3 +244,19 @@ def test_preflight_warns_if_only_inodes_would_start_a_collection(tmp_path, files
 
     found = json.loads(subprocess.check_output(command, env=plain_environment()))["warnings"]
     assert sum("of its inodes" in text for text in found) == warnings, found
+
+
+@pytest.mark.open_cluster("preflight reads the agent's flags without a password")
+@pytest.mark.parametrize("first", EARLIER)
+def test_preflight_names_a_password_that_the_running_agent_shows(node, first):  # noqa: F811
+    variables = json.dumps({"DB_PASSWORD": "hunter2"})
+    flags = {"launcher": "posix", "isolation": "posix/cpu,posix/mem"}
+    site = node(first, **flags, executor_environment_variables=variables)
+    assert "hunter2" in http.get(site.agent.address, "/flags").text
+
+    found = site.foreseen()
+    assert "shows a password of --executor_environment_variables" in str(found["warning"])
+    assert "hunter2" not in str(found)
+
+    site.replace("ours")
+    assert "shows a password" not in str(site.foreseen())

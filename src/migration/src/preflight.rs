@@ -28,6 +28,7 @@ mod libraries;
 mod linked_work_dir;
 mod master;
 mod mounts;
+mod passwords;
 mod peers;
 mod required_mounts;
 mod rollback;

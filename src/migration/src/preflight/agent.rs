@@ -78,6 +78,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     if let Some((answered, _)) = &running {
         let daemon = Daemon::Agent;
         upgrade::check_own_release(daemon, answered, report).await;
+        super::passwords::check_predecessor(daemon, answered, report).await;
         let docker_cni = flags.network.docker_cni;
         forks::check_predecessor(answered, daemon, flags::given(&argv), docker_cni, report).await;
     }
