@@ -10,7 +10,14 @@ from harness.linux_agent import LinuxAgent
 from harness.persistent_volumes import agent_with_volumes, directory_of, volume
 from harness.preflight import preflight
 from harness.tasks import command_task
-from suites.containers.support.volume_tasks import DEFAULTS, ISOLATORS, launch_group, rows, text
+from suites.containers.support.volume_tasks import (
+    DEFAULTS,
+    ISOLATORS,
+    Member,
+    launch_group,
+    rows,
+    text,
+)
 
 REASON = cgroups.why_not()
 pytestmark = [
@@ -75,3 +82,21 @@ def test_preflight_names_the_tasks_with_a_volume_and_an_archive() -> None:
         warnings = preflight("agent", *site.agent.arguments(), status=0)["warning"]
         (warning,) = [line for line in warnings if "a fetched archive" in line]
         assert f"at the next launch of task '{both}': " in warning
+
+
+def test_preflight_names_a_pod_whose_archive_reaches_its_executors_volume() -> None:
+    with agent_with_volumes(**DEFAULTS) as site:
+        command = {"value": "sleep 1000", "uris": seed(site, "data")}
+        entrance = guarded.with_volumes(guarded.sandbox_path("PARENT", "data", "data"))
+
+        def member(name: str, **more: Json) -> Member:
+            return lambda offer: command_task(name, offer, command) | more
+
+        launch_group(site, "enters", member("db", container=entrance), disks=[volume("a")])
+        launch_group(site, "beside", member("web"), disks=[volume("b")])
+        site.batch.wait(["db", "web"], ["TASK_RUNNING"])
+
+        # Nothing then tells which release has started the tasks.
+        site.agent.kill()
+        warnings = preflight("agent", *site.agent.arguments(), status=0)["warning"]
+        assert "at the next launch of executor 'enters': a fetched archive" in "\n".join(warnings)

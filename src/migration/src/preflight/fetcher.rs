@@ -42,19 +42,36 @@ async fn keeps_files(running: Option<(&str, &Build)>) -> bool {
     release.is_some_and(|release| (release.major, release.minor) >= FIRST_THAT_KEEPS)
 }
 
-/// The Mesos containers that have a persistent volume, and have unpacked an archive.
+/// The Mesos containers that have a persistent volume, and have unpacked an archive. A pod's task
+/// can also reach its executor's volume, and is then named by that executor.
 fn containers_with_archives(runtime_dir: &Path) -> BTreeSet<String> {
-    let name = |id: String| {
-        let path = paths::container(runtime_dir, &id).join(paths::CONFIG);
-        let config: ContainerConfig = checkpoint::read_message(&path).ok()??;
+    let read = |id: &str| -> Option<ContainerConfig> {
+        let path = paths::container(runtime_dir, id).join(paths::CONFIG);
+        checkpoint::read_message(&path).ok()?
+    };
+    let name = |id: String| -> Option<String> {
+        let config = read(&id).filter(|one| one.command_info.uris.iter().any(is_unpacked))?;
+        if has_persistent_volume(&config) {
+            return Some(guard_notes::name(&id, &config));
+        }
 
-        let mut disks = config.resources.iter().filter_map(|one| one.disk.as_ref());
-        let is_affected = disks.any(|disk| disk.persistence.is_some())
-            && config.command_info.uris.iter().any(is_unpacked);
-        is_affected.then(|| guard_notes::name(&id, &config))
+        let (parent_id, _) = id.rsplit_once('.').filter(|_| has_sandbox_path(&config))?;
+        let parent = read(parent_id).filter(has_persistent_volume)?;
+        Some(guard_notes::name(parent_id, &parent))
     };
     let ids = paths::list(runtime_dir).into_iter();
     ids.filter_map(name).collect()
+}
+
+fn has_persistent_volume(config: &ContainerConfig) -> bool {
+    let mut disks = config.resources.iter().filter_map(|one| one.disk.as_ref());
+    disks.any(|disk| disk.persistence.is_some())
+}
+
+fn has_sandbox_path(config: &ContainerConfig) -> bool {
+    let volumes = config.container_info.iter().flat_map(|info| &info.volumes);
+    let mut sources = volumes.filter_map(|volume| volume.source.as_ref());
+    sources.any(|source| source.sandbox_path.is_some())
 }
 
 fn is_unpacked(uri: &Uri) -> bool {
