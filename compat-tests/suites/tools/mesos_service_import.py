@@ -298,6 +298,17 @@ def test_routes_are_proposed_and_names_that_will_not_resolve_are_listed(convert)
     ]
 
 
+def test_a_port_for_udp_alone_gets_no_route_and_keeps_its_check(convert):
+    protocols = {10000: "udp", 10001: "udp,tcp", 10002: "tcp"}
+    defined = [{"port": port, "protocol": protocol} for port, protocol in protocols.items()]
+    result = convert(PLAIN | {"portDefinitions": defined, "healthChecks": [{"protocol": "TCP"}]})
+
+    routes = tomllib.loads(result["routes"])["route"]
+    assert [(one["listen"], one["port"]) for one in routes] == [(10001, 1), (10002, 2)]
+    assert "health-tcp = true" in keys(result) and not result["not_imported"]
+    assert "/web: 'mesos proxy' does not serve UDP, so port 0 gets no route" in result["warnings"]
+
+
 def places(value, path=()):
     if isinstance(value, dict | list):
         for key in value if isinstance(value, dict) else range(len(value)):

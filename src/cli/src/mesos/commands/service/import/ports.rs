@@ -13,6 +13,8 @@ pub struct Port {
     pub host: u32,
     pub container: u32,
     pub is_tcp: bool,
+    /// The app declares it for UDP alone. A port of the agent can still have a TCP check.
+    pub is_only_udp: bool,
     /// On which marathon-lb listens for it.
     pub service_port: u32,
 }
@@ -24,7 +26,8 @@ pub fn convert(
     network: Network,
     draft: &mut Draft,
 ) -> Result<Vec<Port>, Invalid> {
-    let defined = definitions(app, draft)?;
+    let mut only_udp = Vec::new();
+    let defined = definitions(app, &mut only_udp, draft)?;
     let is_required = app.switch("requirePorts")?.unwrap_or(false);
 
     let has_mappings = holders.iter().any(|holder| holder.has("portMappings"));
@@ -39,7 +42,11 @@ pub fn convert(
         }
         // Marathon gives one port to an app that does not mention any.
         let numbers = defined.unwrap_or_else(|| vec![0]);
-        Ok(on_host(&numbers, is_required, draft))
+        let mut ports = on_host(&numbers, is_required, draft);
+        for port in &mut ports {
+            port.is_only_udp = only_udp.contains(&port.index);
+        }
+        Ok(ports)
     } else {
         if !has_mappings && network == Network::Bridge {
             mappings.push(Fields::default());
@@ -60,7 +67,12 @@ fn warn_of_name(port: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
     Ok(())
 }
 
-fn definitions(app: &mut Fields, draft: &mut Draft) -> Result<Option<Vec<u32>>, Invalid> {
+/// `only_udp` gets the places of the ports without TCP.
+fn definitions(
+    app: &mut Fields,
+    only_udp: &mut Vec<usize>,
+    draft: &mut Draft,
+) -> Result<Option<Vec<u32>>, Invalid> {
     // Marathon 1.4 and earlier report the same numbers in both fields.
     let plain = app.list("ports", "port numbers", fields::count)?;
     if !app.has("portDefinitions") {
@@ -69,10 +81,12 @@ fn definitions(app: &mut Fields, draft: &mut Draft) -> Result<Option<Vec<u32>>, 
 
     let mut numbers = Vec::new();
     for mut definition in app.objects("portDefinitions")? {
+        let (is_tcp, _) = protocols(&mut definition)?;
+        if !is_tcp {
+            only_udp.push(numbers.len());
+        }
         numbers.push(definition.count("port")?.unwrap_or(0));
         warn_of_name(&mut definition, draft)?;
-        // A port of the agent serves both protocols.
-        protocols(&mut definition)?;
         draft.lose_unread(&definition);
     }
     if plain.is_some_and(|plain| !plain.is_empty() && plain != numbers) {
@@ -98,6 +112,7 @@ fn own_port(index: usize, number: u32, service_port: u32) -> Port {
         host: number,
         container: number,
         is_tcp: true,
+        is_only_udp: false,
         service_port,
     }
 }
@@ -171,6 +186,7 @@ fn mapped(
             host,
             container,
             is_tcp,
+            is_only_udp: !is_tcp,
             service_port,
         });
     }

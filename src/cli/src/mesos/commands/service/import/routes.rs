@@ -39,7 +39,14 @@ pub fn convert(service: &str, draft: &mut Draft) -> String {
             warnings.push(format!("no route is proposed for port {}", port.index));
             continue;
         }
-        if !port.is_tcp || label("ENABLED").is_some_and(|text| text.eq_ignore_ascii_case("false")) {
+        if port.is_only_udp && port.service_port > 0 {
+            warnings.push(format!(
+                "'mesos proxy' does not serve UDP, so port {} gets no route",
+                port.index
+            ));
+        }
+        let is_disabled = label("ENABLED").is_some_and(|text| text.eq_ignore_ascii_case("false"));
+        if port.is_only_udp || is_disabled {
             continue;
         }
 
