@@ -9,6 +9,7 @@ import termios
 import pytest
 
 from harness.cluster import Cluster
+from harness.long import long
 from harness.own_cluster import OwnCluster
 from harness.waiting import eventually, never
 from suites.tools.support.service_files import SECONDS, team  # noqa: F401
@@ -87,6 +88,31 @@ def test_a_scale_down_kills_unhealthy_replicas(site):
     before = site.settle(3)
     runner.write({"web": sick}).reload()
     assert site.settle(1).items() < before.items()
+
+
+@long
+@pytest.mark.timed
+def test_a_returned_replica_may_recover_while_its_replacement_does_not_work(team, target):  # noqa: F811
+    team.start(target, agent_ping_timeout="3secs", max_agent_ping_timeouts=2)
+    # Only the task that this file names passes its check.
+    working = team.directory / "working"
+    check = {"health-cmd": f"test $(cat {working}) = $MESOS_EXECUTOR_ID", "health-interval": "1s"}
+    lenient = {"health-retries": 1000, "health-start-period": "10m"}
+    runner = team.runner("a", {"web": check | lenient}).start()
+    (first,) = team.settle(1)
+    working.write_text(first)
+    runner.sees(f"{first} is healthy")
+
+    OwnCluster(team.daemons, master=team.master)
+    team.node.agent.signal(signal.SIGSTOP)
+    working.write_text("none")
+    eventually(lambda: len(team.processes()) == 2, SECONDS, "a replacement")
+    team.node.agent.signal(signal.SIGCONT)
+    runner.sees(f"{first} is unhealthy")
+    never(lambda: first not in team.processes(), 12, "the end of the returned replica")
+
+    working.write_text(first)
+    assert list(team.settle(1)) == [first]
 
 
 def test_a_closing_terminal_reloads_nothing_and_a_signal_from_a_user_does(site):

@@ -66,8 +66,11 @@ impl Scheduler {
             self.useless().cloned().partition(|task| task.is_killed);
         self.effects.extend(killed.into_iter().map(Effect::Kill));
 
+        // A lower count takes effect in a new scheduler, which inherits the replicas. Any other
+        // surplus is a returned replica, which may recover before its replacement ever works.
+        let inherited = self.live().filter(|task| task.size.is_some()).count();
         let mut load = count_by_agent(self.live());
-        for _ in wanted..self.live().count() {
+        for _ in wanted..inherited {
             let worst = useless.iter().enumerate().min_by_key(|(_, task)| {
                 let has_failed_check = task.healthy == Some(false);
                 (
