@@ -12,9 +12,13 @@
 //!    SUPPRESS or a disconnection, also from Declined
 //! ```
 //!
+//! After a boot, agents register one after the other, and no replica moves later. A launch that
+//! puts all replicas of a service on one agent therefore hurries nobody: the next round may have
+//! another agent.
+//!
 //! A process sends at most one extra REVIVE for each launch, and one for each REVIVE of a scheduler.
 
-use crate::scheduler::Effect;
+use crate::scheduler::{Effect, Scheduler};
 
 /// What the master has been told by one service.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -44,10 +48,12 @@ pub enum Call {
 }
 
 impl Call {
-    pub fn of(effect: &Effect) -> Option<Self> {
+    /// `effect` is one of the `scheduler`.
+    pub fn of(effect: &Effect, scheduler: &Scheduler) -> Option<Self> {
         match effect {
             Effect::Revive => Some(Self::Revive),
             Effect::Suppress => Some(Self::Suppress),
+            Effect::Launch(_) if scheduler.has_all_on_one_agent() => None,
             Effect::Launch(_) => Some(Self::Launch),
             Effect::Decline(_) | Effect::DeclineUnfit(_) | Effect::DeclineUntilRevive(_) => {
                 Some(Self::Decline)

@@ -128,6 +128,11 @@ impl Scheduler {
         }
     }
 
+    /// Whether it has several replicas, and one agent's failure would end all of them.
+    pub fn has_all_on_one_agent(&self) -> bool {
+        self.live().count() > 1 && count_by_agent(self.live()).len() == 1
+    }
+
     /// How many tasks should be launched now.
     fn launchable(&self) -> usize {
         match self.goal {

@@ -248,7 +248,8 @@ impl Session {
                 leadership.check()?;
             }
 
-            let (client, offer_call) = (&self.client, relay::Call::of(&effect));
+            let client = &self.client;
+            let offer_call = relay::Call::of(&effect, &self.scheduler);
             let result = match effect {
                 Effect::Report(report) => return Ok(Some(report)),
                 Effect::ListAgents => {
