@@ -48,7 +48,8 @@ def flag(value):
 
 def parameters(*kinds):
     """Returns a decoder of callback arguments. A kind is a message class or a function of bytes."""
-    return lambda values: [getattr(kind, "FromString", kind)(values[index]) for index, kind in enumerate(kinds)]
+    decoders = list(enumerate(getattr(kind, "FromString", kind) for kind in kinds))
+    return lambda values: [decode(values[index]) for index, decode in decoders]
 
 
 def _exit_process(code):

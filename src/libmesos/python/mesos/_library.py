@@ -11,11 +11,17 @@ class _Value(ctypes.Structure):
     _fields_ = [("position", c_size_t), ("data", c_void_p), ("size", c_size_t)]
 
 
+class _Argument(ctypes.Structure):
+    """A mesos_value that takes a byte string without a cast. A read would stop at a zero byte."""
+
+    _fields_ = [("position", c_size_t), ("data", c_char_p), ("size", c_size_t)]
+
+
 class _Event(ctypes.Structure):
     _fields_ = [("name", c_char_p), ("values", POINTER(_Value)), ("count", c_size_t)]
 
 
-_ARGUMENTS = [POINTER(_Value), c_size_t, c_char_p]
+_ARGUMENTS = [POINTER(_Argument), c_size_t, c_char_p]
 _FUNCTIONS = {
     "mesos_scheduler_driver_new": (c_void_p, _ARGUMENTS),
     "mesos_executor_driver_new": (c_void_p, _ARGUMENTS),
@@ -58,10 +64,10 @@ def text(data):
 
 def _invoke(function, leading, arguments):
     """Each argument is a list of byte strings."""
-    values = [_Value(position, ctypes.cast(c_char_p(data), c_void_p), len(data))
+    values = [(position, data, len(data))
               for position, argument in enumerate(arguments) for data in argument]
     error = ctypes.create_string_buffer(_ERROR_SIZE)
-    result = function(*leading + [(_Value * len(values))(*values), len(values), error])
+    result = function(*leading + [(_Argument * len(values))(*values), len(values), error])
     if result in (None, -1):
         raise ValueError(text(error.value))
     return result
