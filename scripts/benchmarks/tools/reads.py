@@ -51,7 +51,7 @@ def names(master: Daemon) -> dict[str, str]:
     """The values of the fields in COMMANDS."""
     (task,) = http.get_json(master.address, "/tasks?limit=1")["tasks"]
     fields = {"task": "id", "service": "name", "framework": "framework_id", "agent": "slave_id"}
-    return {name: task[key] for name, key in fields.items()} | {"role": task["role"]}
+    return {name: task[key] for name, key in fields.items()}
 
 
 def start_own_service(mesos: Mesos, master: Daemon, cleanup: contextlib.ExitStack) -> None:
@@ -59,7 +59,7 @@ def start_own_service(mesos: Mesos, master: Daemon, cleanup: contextlib.ExitStac
     agent = SimAgent(master.address, hostname="own", task_reply="TASK_RUNNING")
     cleanup.enter_context(contextlib.closing(agent)).register()
 
-    words = "run --name own --replicas 1 --user nobody --on own -- serve"
+    words = "run --name own --replicas 1 --port --user nobody --on own -- serve"
     process, _ = cleanup.enter_context(mesos.running(words))
     eventually(lambda: agent.tasks, SECONDS, "the service is launched")
     time.sleep(2)
@@ -67,17 +67,17 @@ def start_own_service(mesos: Mesos, master: Daemon, cleanup: contextlib.ExitStac
     print(f"  mesos run with one service: {idle:.0f} MB when idle, {peak:.0f} MB at its peak")
 
 
-def start_proxy(mesos: Mesos, master: Daemon, service: str, role: str) -> None:
-    """It has one route, to a service of the generator."""
+def start_proxy(mesos: Mesos, master: Daemon) -> None:
+    """It has one route, to the service `own`."""
     started = time.monotonic()
-    with LoadBalancer(mesos, service, role=role) as proxy:
-        eventually(lambda: "Added" in proxy.sees(""), SECONDS, "the route has servers", 0.05)
+    with LoadBalancer(mesos, "own") as proxy:
+        proxy.sees("Added")
         seconds, before = time.monotonic() - started, cpu(master)
         time.sleep(PROXY_SECONDS)
         share = (cpu(master) - before) / PROXY_SECONDS
         idle, peak = resident_megabytes(proxy.process.pid), peak_megabytes(proxy.process.pid)
     print(
-        f"  mesos proxy: servers after {seconds:.1f} s, {idle:.0f} MB when idle, {peak:.0f} MB "
+        f"  mesos proxy: a server after {seconds:.1f} s, {idle:.0f} MB when idle, {peak:.0f} MB "
         f"at its peak; the master then uses {share:.1%} of a core"
     )
 
@@ -107,7 +107,7 @@ def reads(side: str, size: Size, directory: pathlib.Path) -> dict[str, float]:
             figures = f"{cost.seconds:9.3f}{megabytes[command]:9.2f}{cost.peak_megabytes:9.0f}"
             print(f"  {command:36}{figures}{cost.daemon_cpu:12.3f}", flush=True)
         if HAPROXY:
-            start_proxy(mesos, master, fields["service"], fields["role"])
+            start_proxy(mesos, master)
         else:
             print("  mesos proxy: not measured, because haproxy is not installed")
     return megabytes

@@ -19,6 +19,8 @@ use crate::{Condition, Framework, Task, service};
 pub const JOB: &str = "mesos.job";
 /// The key of the task label that declares how many replicas the task's service wants.
 pub const REPLICAS: &str = "mesos.service.replicas";
+/// Each key for which [`is_task_key`] holds begins with this.
+pub const TASK_KEY_PREFIX: &str = "mesos.";
 
 /// The key of the framework label that declares how many replicas this service wants.
 pub fn framework_key(service: &str) -> String {

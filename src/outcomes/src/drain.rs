@@ -50,7 +50,7 @@ use std::time::Duration;
 use proto::mesos::v1::master::response::GetState;
 
 use self::groups::{Group, GroupKey};
-pub use self::groups::{Outage, is_named, outages, relied_on};
+pub use self::groups::{Outage, is_named, outages, possible_names, relied_on};
 pub use self::moves::{Move, Step};
 pub use self::obstacle::Obstacle;
 pub use self::preview::{Preview, frameworks_to_move, preview};

@@ -1,9 +1,11 @@
 //! The master's state as the input of the assessment of outcomes.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use master_core::state::{Framework, Task};
 use master_core::{Fields, State};
+use memchr::memmem::Finder;
 use outcomes::Observation;
 use outcomes::runner::Runner;
 use outcomes::version::Versions;
@@ -15,6 +17,9 @@ use super::{blocked, notable, schedulers};
 
 /// Smaller differences between clocks do not affect a finding.
 const CLOCK_TOLERANCE_SECONDS: f64 = 5.0;
+
+static TASK_KEYS: LazyLock<Finder<'_>> =
+    LazyLock::new(|| Finder::new(outcomes::declared::TASK_KEY_PREFIX));
 
 pub(super) fn all_frameworks(state: &State) -> impl Iterator<Item = &Framework> {
     let completed = state.completed_frameworks.iter().map(|(_, one)| one);
@@ -34,7 +39,10 @@ pub(crate) fn read_definition(task: &Task) -> (outcomes::Task<'_>, Fields<'_>) {
     let name = fields.string(task::NAME).unwrap_or_default();
     fields.below(task::STATUSES);
     let statuses = fields;
-    let list = fields.message(task::LABELS).unwrap_or_default();
+    // Most tasks have none of our labels, and a search costs much less than reading the others.
+    let list = fields.message(task::LABELS);
+    let list = list.filter(|list| TASK_KEYS.find(list.rest()).is_some());
+    let list = list.unwrap_or_default();
 
     let mut observed = outcomes::Task {
         id: task.id.as_str().into(),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use libprocess::http::Query;
 use master_core::State;
 use master_core::state::{Agent, Framework, Task};
-use outcomes::service::fingerprint;
+use outcomes::drain::possible_names;
 use resources::Resource;
 
 use super::cache::Cache;
@@ -114,7 +114,8 @@ impl Scope {
         let nearby = self.around_agent.as_deref();
         let nearby = nearby.map(|agent| services_on(state, agent));
         let has = |task: &Arc<Task>| {
-            let is_nearby = |all: &HashSet<_>| all.contains(&service_fingerprint(task));
+            let is_nearby =
+                |all: &HashSet<_>| services_of(task).iter().any(|one| all.contains(one));
             self.has(task) && nearby.as_ref().is_none_or(is_nearby)
         };
 
@@ -171,15 +172,14 @@ fn contains(task: &Task, part: &str) -> bool {
     task.id.contains(part) || task.name.contains(part) || task.service().contains(part)
 }
 
-/// All tasks that a drain may take for the replicas of one service share it.
-fn service_fingerprint(task: &Task) -> u64 {
-    fingerprint(&read_definition(task).0.service())
+fn services_of(task: &Task) -> Vec<String> {
+    possible_names(&read_definition(task).0)
 }
 
-fn services_on(state: &State, agent: &str) -> HashSet<u64> {
+fn services_on(state: &State, agent: &str) -> HashSet<String> {
     let tasks = model::all_frameworks(state).flat_map(entities::all_tasks);
     let here = tasks.filter(|task| task.agent_id.as_str() == agent);
-    here.map(service_fingerprint).collect()
+    here.flat_map(services_of).collect()
 }
 
 fn allows(condition: &Option<String>, id: &str) -> bool {

@@ -169,7 +169,8 @@ impl<'a> Group<'a> {
     }
 }
 
-fn possible_names(task: &Task<'_>) -> Vec<String> {
+/// The services of which this task may be a replica.
+pub fn possible_names(task: &Task<'_>) -> Vec<String> {
     match &task.service_label {
         Some(label) => vec![label.to_string()],
         None => service::possible_names(&task.name, &task.id),

@@ -119,7 +119,7 @@ impl Cursor {
                 data.pop();
             }
             end = start;
-            for index in (0..data.len()).rev().filter(|index| data[*index] == b'\n') {
+            for index in memchr::memrchr_iter(b'\n', &data) {
                 lines -= 1;
                 if lines == 0 {
                     end += index as u64 + 1;

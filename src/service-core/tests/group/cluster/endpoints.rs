@@ -42,6 +42,7 @@ impl World {
             .filter(|one| one.framework.id == info.id);
         let unreachable = own.filter(|one| one.is_listed_as_unreachable);
         lists::Framework {
+            task_count: 0,
             recovered: false,
             used_resources: Default::default(),
             id: info.id.clone(),
