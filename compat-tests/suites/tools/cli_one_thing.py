@@ -139,7 +139,7 @@ def test_a_service_starts_without_reading_the_tasks_of_others(start_site, target
     for _ in "start", "takeover":
         before = site.link.transferred
         with site.mesos.running("run --name own --replicas 1 --user nobody -- serve") as (_, sees):
-            sees("TASK_RUNNING")
+            sees("1/1 running")
             assert target == "upstream" or site.link.transferred - before < whole / 2
     (own,) = [one for one in site.get("/frameworks")["frameworks"] if one["name"] == "own"]
     assert (len(own["tasks"]), own["completed_tasks"]) == (1, [])

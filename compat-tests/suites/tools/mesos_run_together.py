@@ -69,3 +69,4 @@ def test_replicas_are_left_for_an_agent_that_boots_a_little_later(start):
 
     second = add_agent("second")
     eventually(lambda: second.tasks, 60, "a replica on the second agent")
+    never(lambda: len(first.tasks) > 18, 2, "second replicas that overlook the new agent")

@@ -13,11 +13,14 @@
 //! ```
 //!
 //! After a boot, agents register one after the other, and no replica moves later. A launch that
-//! puts all replicas of a service on one agent therefore hurries nobody: the next round may have
-//! another agent.
+//! puts all replicas of a service on one agent therefore pauses the relay until every service has
+//! listed the agents again. Otherwise they would all do the same before they noticed a new agent.
 //!
 //! A process sends at most one extra REVIVE for each launch, and one for each REVIVE of a scheduler.
 
+use std::time::Duration;
+
+use crate::placement::LIST_INTERVAL;
 use crate::scheduler::{Effect, Scheduler};
 
 /// What the master has been told by one service.
@@ -44,6 +47,8 @@ pub enum Call {
     Revive,
     Suppress,
     Launch,
+    /// It leaves a service with several replicas on only one agent.
+    LaunchWithoutRedundancy,
     Decline,
 }
 
@@ -53,7 +58,9 @@ impl Call {
         match effect {
             Effect::Revive => Some(Self::Revive),
             Effect::Suppress => Some(Self::Suppress),
-            Effect::Launch(_) if scheduler.has_all_on_one_agent() => None,
+            Effect::Launch(_) if scheduler.has_all_on_one_agent() => {
+                Some(Self::LaunchWithoutRedundancy)
+            }
             Effect::Launch(_) => Some(Self::Launch),
             Effect::Decline(_) | Effect::DeclineUnfit(_) | Effect::DeclineUntilRevive(_) => {
                 Some(Self::Decline)
@@ -67,15 +74,17 @@ impl Call {
 #[derive(Default)]
 pub struct Relay {
     has_rest: bool,
+    paused_until: Duration,
 }
 
 impl Relay {
     /// Records a call of the service with this `interest`, after the master has responded.
-    pub fn record(&mut self, interest: &mut Interest, call: Call) {
+    pub fn record(&mut self, now: Duration, interest: &mut Interest, call: Call) {
         match (call, *interest) {
             (Call::Revive, _) => *interest = Interest::Asking,
             (Call::Suppress, _) => *interest = Interest::Idle,
             (Call::Launch, _) => self.has_rest = true,
+            (Call::LaunchWithoutRedundancy, _) => self.paused_until = now + LIST_INTERVAL,
             (Call::Decline, Interest::Asking) => {
                 *interest = Interest::Declined;
                 self.has_rest = true;
@@ -84,6 +93,7 @@ impl Relay {
             // each decline would never let the master's allocator rest.
             (Call::Decline, Interest::Declined | Interest::Idle) => {}
         }
+        self.has_rest &= now >= self.paused_until;
     }
 
     /// Whether resources have returned to the master that no service has asked for.
@@ -104,9 +114,22 @@ mod tests {
     fn service(relay: &mut Relay, calls: &[Call]) -> Interest {
         let mut interest = Interest::default();
         for call in calls {
-            relay.record(&mut interest, *call);
+            relay.record(Duration::ZERO, &mut interest, *call);
         }
         interest
+    }
+
+    #[test]
+    fn a_launch_without_redundancy_pauses_the_relay() {
+        let mut relay = Relay::default();
+        let calls = [Call::Revive, Call::Launch, Call::LaunchWithoutRedundancy];
+        let waiting = service(&mut relay, &calls);
+
+        let asks = [LIST_INTERVAL / 2, LIST_INTERVAL].map(|now| {
+            relay.record(now, &mut Interest::Asking, Call::Launch);
+            relay.take_rest(waiting)
+        });
+        assert_eq!(asks, [false, true]);
     }
 
     #[test]
@@ -129,7 +152,7 @@ mod tests {
         assert!(!relay.take_rest(unfit));
         assert!(relay.take_rest(waiting));
 
-        relay.record(&mut unfit, Call::Decline);
+        relay.record(Duration::ZERO, &mut unfit, Call::Decline);
         assert!(!relay.take_rest(waiting));
     }
 }

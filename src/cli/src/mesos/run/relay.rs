@@ -1,7 +1,8 @@
 //! Wakes a waiting service when another one of its process has left resources of an offer.
 //! [`service_core::relay`] decides which service may ask for them.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
+use std::time::Instant;
 
 use service_core::relay::{Call, Interest, Relay};
 use tokio::sync::Notify;
@@ -10,11 +11,13 @@ use tokio::sync::Notify;
 pub struct SharedRelay {
     relay: RefCell<Relay>,
     wake: Notify,
+    first_call: OnceCell<Instant>,
 }
 
 impl SharedRelay {
     pub fn record(&self, interest: &mut Interest, call: Call) {
-        self.relay.borrow_mut().record(interest, call);
+        let now = self.first_call.get_or_init(Instant::now).elapsed();
+        self.relay.borrow_mut().record(now, interest, call);
     }
 
     /// To be called after a service's last call. Before its SUPPRESS, it might get the rest itself.
