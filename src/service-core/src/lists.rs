@@ -58,7 +58,8 @@ pub struct Framework {
     pub user: String,
     pub tasks: Vec<Task>,
     pub unreachable_tasks: Vec<IgnoredAny>,
-    /// In place of those two lists, if the reader runs no service with this name.
+    /// In place of `tasks`, if the reader runs no service with this name. The unreachable tasks
+    /// are then unknown.
     pub task_count: usize,
     pub principal: String,
     pub roles: Vec<String>,
