@@ -1,7 +1,9 @@
 """A container logger plug-in that works, hangs, crashes, answers nonsense and is replaced, and commands that fail. No task's output breaks."""
 
 import os
+import re
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -44,6 +46,23 @@ def test_output_goes_on_while_the_plugin_answers_nonsense_and_crashes_and_the_ag
         has_line(sandbox / "stderr", "complaint")
         command = int((plugin.directory / f"{task}.pid").read_text())
         eventually(lambda: not is_running(command), 60, "the command ends after its container")
+
+
+def test_a_burst_is_read_no_faster_than_a_command_is_written(tmp_path):
+    """How much a command misses depends on the machine's load, so this counts the relay's reads."""
+    size = 3 << 20
+
+    def field(pid, file, name):
+        return int(re.search(rf"^{name}:\s*(\d+)", Path(f"/proc/{pid}/{file}").read_text(), re.M)[1])
+
+    with agent_with_plugin(tmp_path) as (site, plugin):
+        task, _ = start(site, "dd if=/dev/zero bs=1M count=3 status=none; sleep 1000")
+        log = plugin.directory / task
+        eventually(lambda: log.stat().st_size >= size, 60, "the command has the burst")
+        relay = field(int((plugin.directory / f"{task}.pid").read_text()), "status", "PPid")
+        # Rust buffers two pages of its standard input.
+        assert field(relay, "io", "syscr") >= size // 8192
+        site.kill(task)
 
 
 @long

@@ -15,10 +15,10 @@ pub(crate) use self::file::Log;
 use crate::identity::Identity;
 use crate::{environment, relay};
 
-/// What is read at a time, and the smallest size of a file.
+/// The smallest size of a file.
 pub(crate) const PAGE: usize = 4096;
 /// What a pipe holds by default.
-const LARGEST_READ: usize = 16 * PAGE;
+pub(crate) const LARGEST_READ: usize = 16 * PAGE;
 
 fn at_least_a_page(size: &Bytes) -> Result<(), String> {
     if size.0 >= PAGE as u64 { Ok(()) } else { Err(format!("Expected --max_size of at least {PAGE} bytes")) }
@@ -81,7 +81,7 @@ pub fn main(arguments: &[String]) -> i32 {
     let path = flags.log_filename.clone().unwrap_or_default();
     let done = become_user(flags.user.as_deref())
         .and_then(|()| Log::open(path.into(), Some(rotation)).map_err(|error| format!("Failed to open the log's directory: {error}")))
-        .and_then(|mut log| read_pieces(io::stdin().lock(), |piece| log.append(piece)).map_err(|error| format!("Failed to read: {error}")));
+        .and_then(|mut log| read_pieces(io::stdin().lock(), LARGEST_READ, |piece| log.append(piece)).map_err(|error| format!("Failed to read: {error}")));
     match done {
         Ok(()) => 0,
         Err(text) => {
@@ -105,9 +105,9 @@ pub(crate) fn report(text: std::fmt::Arguments<'_>) {
     let _ = io::stderr().write_all(format!("{text}\n").as_bytes());
 }
 
-/// Until the end of the input.
-pub(crate) fn read_pieces(mut input: impl Read, mut take: impl FnMut(&[u8])) -> io::Result<()> {
-    let mut buffer = vec![0; LARGEST_READ];
+/// Until the end of the input, at most `size` bytes at a time.
+pub(crate) fn read_pieces(mut input: impl Read, size: usize, mut take: impl FnMut(&[u8])) -> io::Result<()> {
+    let mut buffer = vec![0; size];
     loop {
         match input.read(&mut buffer) {
             Ok(0) => return Ok(()),

@@ -20,7 +20,7 @@ use nix::unistd::{getpgrp, getpid};
 use prost::Message;
 use proto::mesos::Parameter;
 
-use crate::logrotate::{self, Log, report};
+use crate::logrotate::{self, LARGEST_READ, Log, PAGE, report};
 use queue::Queue;
 
 /// The first argument of this mode. The descriptors of the [`Plan`] and of the sandbox follow.
@@ -157,12 +157,19 @@ fn run(arguments: &[String]) -> io::Result<()> {
         Some(Destination::Command(program)) => {
             (Box::new(command::Pipe::new(program)), Duration::ZERO)
         }
-        None => return copy(&mut log, |_| {}),
+        None => return copy(&mut log, LARGEST_READ, |_| {}),
     };
     let queue = Arc::new(Queue::default());
     let served = Arc::clone(&queue);
     std::thread::Builder::new().spawn(move || serve(sink, &served, &sandbox.to_string_lossy()))?;
-    copy(&mut log, |piece| queue.push(piece, patience))?;
+    // Nothing else slows the container down for a command, which is written a page at a time.
+    // Larger reads would outrun even a fast one, and it would miss much of a burst.
+    let size = if patience.is_zero() {
+        PAGE
+    } else {
+        LARGEST_READ
+    };
+    copy(&mut log, size, |piece| queue.push(piece, patience))?;
     if queue.finish() {
         return Ok(());
     }
@@ -177,10 +184,10 @@ fn run(arguments: &[String]) -> io::Result<()> {
 }
 
 /// Until the container closes the stream.
-fn copy(log: &mut Option<Log>, mut forward: impl FnMut(&[u8])) -> io::Result<()> {
-    logrotate::read_pieces(io::stdin().lock(), |piece| {
+fn copy(log: &mut Option<Log>, size: usize, mut forward: impl FnMut(&[u8])) -> io::Result<()> {
+    logrotate::read_pieces(io::stdin().lock(), size, |piece| {
         log.iter_mut().for_each(|log| log.append(piece));
-        piece.chunks(logrotate::PAGE).for_each(&mut forward);
+        piece.chunks(PAGE).for_each(&mut forward);
     })
 }
 
