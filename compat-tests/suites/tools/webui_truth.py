@@ -20,6 +20,8 @@ from suites.tools.support.pages import expect, rows
 
 pytestmark = pytest.mark.ours_only("the pages are ours")
 
+#: The banner. A section of the page can report its own failed request earlier.
+UNANSWERED = "The master does not answer (trying again)"
 RESERVED = {"reservations": [{"type": "STATIC", "role": "dev"}]}
 #: Lets a test delay the page's requests by path, and move its clock.
 INTERCEPT = """
@@ -101,7 +103,7 @@ def test_a_restarted_master_counts_no_replicas_until_its_agents_are_back(
     expect(lambda: services(window), short)
 
     master.kill()
-    window.see("The master does not answer")
+    window.see(UNANSWERED)
     assert is_dimmed(window)
     master.start()
     dev(schedulers, of=master, **shop.framework).subscribe()
@@ -233,7 +235,7 @@ def test_a_broken_stream_does_not_bring_back_an_earlier_poll(own_master, schedul
     window.see("latecomer")
 
     master.kill()
-    window.see("The master does not answer")
+    window.see(UNANSWERED)
     assert "latecomer" in window.text()
 
 
@@ -398,7 +400,7 @@ def test_a_page_leads_to_the_next_leader(daemons, zookeeper, path, agents, sched
     window.see("live")
 
     first.kill()
-    window.see("The master does not answer")
+    window.see(UNANSWERED)
     assert is_dimmed(window) and "live" not in mode(window)
     leader = eventually(lambda: next(filter(leads, others), None), 120)
     dev(schedulers, of=leader, **shop.framework).subscribe()
