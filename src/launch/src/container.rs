@@ -79,7 +79,7 @@ pub fn main(arguments: &[String]) -> i32 {
         rest.push("--help".to_owned());
     }
     let Some(subcommand) = rest.first() else {
-        eprintln!("{}", usage(program));
+        errln!("{}", usage(program));
         return 1;
     };
     match subcommand.as_str() {
@@ -87,7 +87,7 @@ pub fn main(arguments: &[String]) -> i32 {
         "mount" => with_flags(MountFlags::defaults(), &rest, |flags| flags.help, older_agents::mount),
         "network-cni-setup" => with_flags(NetworkFlags::defaults(), &rest, |flags| flags.help, network::execute),
         _ => {
-            eprintln!("Subcommand '{subcommand}' is not available\n{}", usage(program));
+            errln!("Subcommand '{subcommand}' is not available\n{}", usage(program));
             1
         }
     }
@@ -104,7 +104,7 @@ fn with_flags<F: FlagSet>(defaults: F, arguments: &[String], help: fn(&F) -> boo
     };
     let (flags, loaded) = stout::flags::load(defaults, &source);
     if let Err(error) = loaded {
-        eprintln!("Failed to parse the flags: {error}");
+        errln!("Failed to parse the flags: {error}");
         return 1;
     }
     if help(&flags) {

@@ -70,7 +70,7 @@ pub fn main(arguments: &[String]) -> i32 {
         Ok(Outcome::Run { flags, .. }) => flags,
         Err(error) => {
             let (flags, _) = stout::flags::load(FetcherFlags::defaults(), &source);
-            eprintln!("{}", flags.usage(Some(&error.to_string())));
+            errln!("{}", flags.usage(Some(&error.to_string())));
             return 1;
         }
     };
@@ -79,7 +79,7 @@ pub fn main(arguments: &[String]) -> i32 {
         Ok(LoggingLevel::Warning) => Severity::Warning,
         Ok(LoggingLevel::Error) => Severity::Error,
         Err(error) => {
-            eprintln!("{error}");
+            errln!("{error}");
             return 1;
         }
     };

@@ -16,6 +16,15 @@
 //! Upstream: `src/slave/containerizer/mesos/{main,launch}.cpp`, `src/launcher/fetcher.cpp`,
 //! `src/slave/containerizer/mesos/io/switchboard_main.cpp`.
 
+/// Writes a line to standard error, which is often a file that an executor shares. Unlike
+/// `eprintln!`, it writes the line in one piece, and does not panic if the disk is full.
+macro_rules! errln {
+    ($($text:tt)*) => {{
+        let line = format!("{}\n", format_args!($($text)*));
+        let _ = std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes());
+    }};
+}
+
 pub mod capability;
 pub mod cgroup;
 pub mod cni;

@@ -70,7 +70,7 @@ pub fn main(arguments: &[String]) -> i32 {
         return 0;
     }
     if let Err(error) = loaded {
-        eprintln!("{}", flags.usage(Some(&error.to_string())));
+        errln!("{}", flags.usage(Some(&error.to_string())));
         return 1;
     }
     let rotation = relay::Rotation {
@@ -85,7 +85,7 @@ pub fn main(arguments: &[String]) -> i32 {
     match done {
         Ok(()) => 0,
         Err(text) => {
-            eprintln!("{text}");
+            errln!("{text}");
             1
         }
     }

@@ -313,3 +313,14 @@ fn a_failure_and_its_line_break_are_one_write() {
     let length = reader.recv(&mut first).unwrap();
     assert_eq!(text(&first[..length]), "Failed to execute '/missing': No such file or directory\n");
 }
+
+#[test]
+fn the_command_runs_although_standard_error_is_on_a_full_disk() {
+    let info = r#"{"command": {"value": "echo ran"}, "pre_exec_commands": [{"value": "true"}]}"#;
+    let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
+    let mut command = Command::new(PROGRAM);
+    command.arg("launch").env("MESOS_CONTAINERIZER_LAUNCH_INFO", info);
+
+    let output = command.stderr(full).output().unwrap();
+    assert_eq!((output.status.code(), &output.stdout[..]), (Some(0), &b"ran\n"[..]));
+}

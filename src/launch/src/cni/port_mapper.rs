@@ -223,7 +223,7 @@ impl PortMapper {
         if ended.status.success() {
             return Ok(ended.text());
         }
-        eprintln!("Delegate plugin reported error: {}", ended.stderr);
+        errln!("Delegate plugin reported error: {}", ended.stderr);
         let status = ended.status.code().map_or_else(|| "of a signal".to_owned(), |code| code.to_string());
         Err(format!(
             "The delegate CNI plugin '{plugin}' return status {status}. Could not attach/detach container: {}",
@@ -254,7 +254,7 @@ impl PortMapper {
         let udp = self.mappings.iter().filter(|mapping| mapping.protocol().eq_ignore_ascii_case("udp"));
         let ports = udp.filter_map(|mapping| u16::try_from(mapping.host_port).ok()).collect();
         if let Err(error) = conntrack::forget_udp_flows(&ports) {
-            eprintln!("Failed to clear the connection tracking entries of UDP ports {ports:?}: {}", stout::strerror(&error));
+            errln!("Failed to clear the connection tracking entries of UDP ports {ports:?}: {}", stout::strerror(&error));
         }
     }
 }

@@ -90,7 +90,7 @@ impl Capabilities {
             if linux::kernel::has_ambient_capabilities() {
                 caps::set(None, CapSet::Ambient, effective)?;
             } else if !effective.is_empty() && !nix::unistd::geteuid().is_root() {
-                eprintln!("Mesos: This kernel lacks ambient capabilities, so only programs with file capabilities get the effective capabilities");
+                errln!("Mesos: This kernel lacks ambient capabilities, so only programs with file capabilities get the effective capabilities");
             }
         }
         Ok(())

@@ -14,7 +14,7 @@ pub fn enter(info: &ContainerLaunchInfo, mount_target: Option<i32>) {
     let kind = CloneFlags::from_bits_retain(libc::CLONE_NEWCGROUP);
     if info.clone_namespaces.contains(&libc::CLONE_NEWCGROUP) {
         if let Err(errno) = unshare(kind) {
-            eprintln!(
+            errln!(
                 "Running without a cgroup namespace, so Java may not detect the container's limits: {}",
                 errno.desc()
             );

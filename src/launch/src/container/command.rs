@@ -147,7 +147,7 @@ fn variables(environment: &Environment) -> Vec<CString> {
     for variable in &environment.variables {
         if let Some(before) = variables.insert(&variable.name, variable.value())
             && before != variable.value() {
-                eprintln!("Overwriting environment variable '{}'", variable.name);
+                errln!("Overwriting environment variable '{}'", variable.name);
             }
     }
     variables.entry("PATH").or_insert(DEFAULT_PATH);

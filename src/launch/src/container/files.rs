@@ -107,7 +107,7 @@ fn hide_changes(shared: &[&ContainerMountInfo]) -> Result<(), Failure> {
     if shared.is_empty() {
         mount(none, "/", none, MsFlags::MS_SLAVE | MsFlags::MS_REC, none)
             .map_err(|errno| Failure::errno("Failed to mark '/' as rslave", errno))?;
-        eprintln!("Marked '/' as rslave");
+        errln!("Marked '/' as rslave");
         return Ok(());
     }
     let hidden = |one: &&Mount| shared.iter().all(|shared| one.target != Path::new(&shared.target));

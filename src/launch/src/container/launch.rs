@@ -36,9 +36,7 @@ pub fn execute(flags: &LaunchFlags) -> i32 {
     let _ = nix::sys::prctl::set_name(c"mesos-containerizer");
     let Err(Failure(text)) = try_execute(flags);
     if !text.is_empty() {
-        // The executor logs to the same file, and `eprintln!` would write the line break separately.
-        let line = format!("{text}\n");
-        eprint!("{line}");
+        errln!("{text}");
     }
     supervise::exit(1)
 }
@@ -77,7 +75,7 @@ fn try_execute(flags: &LaunchFlags) -> Result<std::convert::Infallible, Failure>
         enter_mount_namespace(target)?;
     }
     if let Some(directory) = &info.rootfs {
-        eprintln!("Changing root to {directory}");
+        errln!("Changing root to {directory}");
         umask::with_usual(|| root::enter(directory)).inspect_err(report)?;
     }
     if let Some(rlimits) = &info.rlimits {
@@ -185,7 +183,7 @@ fn prepare(flags: &LaunchFlags, info: &ContainerLaunchInfo) -> Result<(), Failur
         if !flags.unshare_namespace_mnt && !info.clone_namespaces.contains(&libc::CLONE_NEWNS) {
             return Err(Failure::new("Container rootfs is not supported if the mount namespace is not cloned"));
         }
-        eprintln!("Preparing rootfs at '{directory}'");
+        errln!("Preparing rootfs at '{directory}'");
         root::validate(directory)?;
     }
     // The mounts that 1.7 lists go on top of `/sys` and `/dev`. 1.4 lists none: its preparation commands need the image's own.
@@ -195,7 +193,7 @@ fn prepare(flags: &LaunchFlags, info: &ContainerLaunchInfo) -> Result<(), Failur
     umask::with_usual(|| files::prepare_mounts(info, &mut untrusted)).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))?;
     for target in &info.masked_paths {
         if let Err(Failure(why)) = files::mask(target, &untrusted) {
-            eprintln!("Failed to mask container paths: {why}");
+            errln!("Failed to mask container paths: {why}");
         }
     }
     let mut operations = info.file_operations.iter().filter(|operation| !covered::is_link_in_volume(info, operation));
@@ -210,7 +208,7 @@ fn run_preparation(command: &CommandInfo) -> Result<(), Failure> {
     let value = command.value.as_ref();
     let value = value.ok_or_else(|| Failure::new("The 'value' of a preparation command is not specified"))?;
     let shown = proto::json::to_string(command);
-    eprintln!("Executing pre-exec command '{shown}'");
+    errln!("Executing pre-exec command '{shown}'");
     let process = if command.shell() {
         let mut shell = crate::program::command("sh");
         shell.args(["-c", value]);
@@ -253,7 +251,7 @@ fn enter_directory(directory: &str, in_image: bool, report: impl Fn(&Failure)) -
             let path = guards::within(Path::new("/"), &std::path::absolute(directory).map_err(failed)?).map_err(Failure)?;
             let (root, path) = (Held::trusted("/").map_err(failed)?, path.strip_prefix("/").unwrap_or(&path));
             if let Err(error) = umask::with_usual(|| root.make_directories(path)) {
-                eprintln!("Failed to create working directory '{directory}': {}", stout::strerror(&error));
+                errln!("Failed to create working directory '{directory}': {}", stout::strerror(&error));
             }
             root.find(path).map_err(failed)?
         }

@@ -19,7 +19,7 @@ pub fn execute(flags: &NetworkFlags) -> i32 {
     match super::umask::with_usual(|| set_up(flags)) {
         Ok(()) => 0,
         Err(Failure(text)) => {
-            eprintln!("{text}");
+            errln!("{text}");
             1
         }
     }

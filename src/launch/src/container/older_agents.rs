@@ -18,7 +18,7 @@ pub fn mount(flags: &MountFlags) -> i32 {
     let Err(Failure(text)) = change_propagation(flags) else {
         return 0;
     };
-    eprintln!("{text}");
+    errln!("{text}");
     1
 }
 

@@ -184,7 +184,7 @@ fn forward_signals(container: Pid, flags: &LaunchFlags) -> (i32, Option<grace::K
         // SAFETY: `status` is a live local.
         match unsafe { libc::waitpid(-1, &mut status, libc::WNOHANG) } {
             -1 => {
-                eprintln!("Failed to os::waitpid(): {}", Errno::last().desc());
+                errln!("Failed to os::waitpid(): {}", Errno::last().desc());
                 exit(1);
             }
             0 => {
