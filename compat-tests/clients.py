@@ -214,7 +214,7 @@ CLIENTS = {
                                                            "native_frameworks", "python_neighbors"]),
     "gevent and eventlet": (coroutines, ["python_neighbors"]),
     "toil": (toil, ["toil"]),
-    "OpenSSL 1.0": (openssl, ["tls", "executor_tokens", "portable_openssl"]),
+    "OpenSSL 1.0": (openssl, ["tls", "executor_tokens", "portable_openssl", "rehearsal"]),
 }
 #: The same for long cases.
 LONG_CLIENTS = {
