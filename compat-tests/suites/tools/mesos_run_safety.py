@@ -111,6 +111,10 @@ def test_a_returned_replica_may_recover_while_its_replacement_does_not_work(team
     runner.sees(f"{first} is unhealthy")
     never(lambda: first not in team.processes(), 12, "the end of the returned replica")
 
+    runner.stop()
+    runner.start().sees(f"{first} is unhealthy")
+    never(lambda: first not in team.processes(), 12, "its end after the scheduler's restart")
+
     working.write_text(first)
     assert list(team.settle(1)) == [first]
 

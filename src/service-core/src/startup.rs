@@ -241,6 +241,7 @@ impl Service {
             .filter(|task| task.health_check.is_some());
         let has_ended = |task: &&lists::Task| task.state == lists::State::Inactive;
         let ended = found.tasks.iter().filter(has_ended);
+        let lowers_count = found.replicas() > Some(self.definition().replicas());
 
         subscription.framework_id = Some(found.id.clone());
         subscription.user = Some(found.user.clone());
@@ -252,6 +253,7 @@ impl Service {
             implicit_version: Some(versions.implicit),
             update,
             was_stopped: found.label_values(STOPPED_LABEL).next().is_some(),
+            retires_tasks: lowers_count || begins_update,
             ..Start::default()
         };
     }

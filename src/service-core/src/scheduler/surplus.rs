@@ -68,6 +68,9 @@ impl Scheduler {
 
         // A lower count takes effect in a new scheduler, which inherits the replicas. Any other
         // surplus is a returned replica, which may recover before its replacement ever works.
+        if !self.retires_inherited {
+            return;
+        }
         let inherited = self.live().filter(|task| task.size.is_some()).count();
         let mut load = count_by_agent(self.live());
         for _ in wanted..inherited {

@@ -339,3 +339,20 @@ fn a_stalled_update_does_not_hold_up_a_scale_down() {
     world.run(30);
     assert_eq!((world.count("v1"), world.count("v2")), (2, 1));
 }
+
+#[test]
+fn a_restart_spares_a_returned_replica_whose_replacement_does_not_work() {
+    let mut world = started(Goal::Replicas(1), 2);
+    let agent = world.placement().iter().position(|count| *count == 1);
+    world.set_link(agent.unwrap(), Link::Unreachable);
+    world.run(30);
+    world.fail_checks(2);
+    world.run(1);
+    world.heal();
+    world.run(30);
+    assert_eq!((world.count("v1"), world.kills), (2, 0));
+
+    world.restart_scheduler();
+    world.run(30);
+    assert_eq!((world.count("v1"), world.kills), (2, 0));
+}

@@ -17,11 +17,13 @@ impl World {
     /// Restarts the scheduler with `--update` and these options.
     pub fn update_to(&mut self, options: &str) {
         self.history.get_or_insert_default();
-        self.template = template(self.goal, options);
+        let before = std::mem::replace(&mut self.template, template(self.goal, options));
+        let retires_tasks = before.version != self.template.version
+            || before.definition.replicas() > self.template.definition.replicas();
         self.failed_version
             .take_if(|version| *version != self.template.version);
         self.has_acknowledged_failure = false;
-        self.start_scheduler(self.processes.keys().cloned().collect());
+        self.start_scheduler(self.processes.keys().cloned().collect(), retires_tasks);
     }
 
     /// Like [`World::update_to`], in a process that knows the present version.
@@ -39,10 +41,10 @@ impl World {
     }
 
     pub fn restart_scheduler(&mut self) {
-        self.start_scheduler(BTreeSet::new());
+        self.start_scheduler(BTreeSet::new(), false);
     }
 
-    fn start_scheduler(&mut self, earlier: BTreeSet<String>) {
+    fn start_scheduler(&mut self, earlier: BTreeSet<String>, retires_tasks: bool) {
         self.disconnect();
         self.is_suppressed = true;
 
@@ -73,6 +75,7 @@ impl World {
             },
             agent_timeout: None,
             was_stopped: false,
+            retires_tasks,
             history: self.history.clone().unwrap_or_default(),
         };
 
