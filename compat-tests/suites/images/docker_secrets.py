@@ -14,6 +14,8 @@ from harness.cluster import BIN_DIR, plain_environment
 from harness.docker_tasks import REASON, container, daemon  # noqa: F401
 from harness.linux_agent import LinuxAgent, linux_agent, secret
 from harness.plugins import Plugin, modules
+from harness.preflight import preflight
+from harness.scripted_registry import Registry
 from harness.secret_tasks import environment, reference
 from harness.tasks import command_task
 from harness.waiting import eventually
@@ -150,4 +152,35 @@ def test_a_hook_supplies_a_reference_and_preflight_names_its_task(tmp_path: Path
         for name in task, checked:
             (warning,) = [line for line in warnings if f"'{name}'" in line]
             assert "'HOOKED'" in warning
+            site.kill(name)
+
+
+def test_preflight_names_the_tasks_whose_uris_an_earlier_agent_may_have_shown() -> None:
+    flags = DOCKER | {"containerizers": "docker,mesos"}
+    with Registry() as server, linux_agent(None, **flags) as site:
+        server.content["/file"] = server.content["/file?key=hunter2"] = "text/plain", b"content"
+
+        def launch(uri: str, info: Json | None) -> str:
+            name = site.launch("sleep 1000", info, uris=[{"value": uri}])
+            site.reaches(name, "TASK_RUNNING")
+            return name
+
+        def warnings() -> list[str]:
+            found = preflight("agent", *site.agent.arguments(), status=0)
+            assert "hunter2" not in str(found)
+            return [line for line in found["warning"] if line.startswith("a URI of")]
+
+        plain = launch(f"http://{server.address}/file", None)
+        plain_in_docker = launch(f"http://{server.address}/file", container())
+        in_docker = launch(f"http://me:hunter2@{server.address}/file", container())
+        in_mesos = launch(f"http://{server.address}/file?key=hunter2", None)
+        assert warnings() == []
+
+        # Nothing then tells which release has started the tasks.
+        site.agent.kill()
+        (warning,) = warnings()
+        assert warning.startswith(f"a URI of executor '{in_docker}', task '{in_mesos}' has a login")
+
+        site.restart()
+        for name in plain, plain_in_docker, in_docker, in_mesos:
             site.kill(name)

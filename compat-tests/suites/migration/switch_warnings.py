@@ -260,3 +260,24 @@ def test_preflight_names_a_password_that_the_running_agent_shows(node, first):  
 
     site.replace("ours")
     assert "shows a password" not in str(site.foreseen())
+
+
+@pytest.mark.open_cluster("it sets the agent's passwords itself")
+@pytest.mark.parametrize("name", ["DB_PASSWORD", "DB_HOST"])
+def test_preflight_names_a_password_behind_a_login(node, name, tmp_path):  # noqa: F811
+    variables, users = tmp_path / "variables", tmp_path / "users"
+    variables.write_text(json.dumps({name: "hunter2"}))
+    users.write_text(json.dumps({"credentials": [{"principal": "ops", "secret": "other"}]}))
+    site = node(
+        "ours",
+        launcher="posix",
+        isolation="posix/cpu,posix/mem",
+        executor_environment_variables=f"file://{variables}",
+        authenticate_http_readonly="true",
+        http_credentials=users,
+    )
+    assert http.get(site.agent.address, "/flags").status == 401
+
+    found = str(site.foreseen())
+    assert ("--executor_environment_variables has a password" in found) == (name == "DB_PASSWORD")
+    assert "hunter2" not in found

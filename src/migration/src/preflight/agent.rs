@@ -78,7 +78,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     if let Some((answered, _)) = &running {
         let daemon = Daemon::Agent;
         upgrade::check_own_release(daemon, answered, report).await;
-        super::passwords::check_predecessor(daemon, answered, report).await;
+        super::passwords::check_predecessor(daemon, answered, &argv, report).await;
         let docker_cni = flags.network.docker_cni;
         forks::check_predecessor(answered, daemon, flags::given(&argv), docker_cni, report).await;
     }
@@ -95,17 +95,19 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         Some(target) => disks::check_rollback(&argv, &flags, target, report),
     }
 
-    if let Some(config) = containers.filter(|_| rollback_to.is_none()) {
-        fetcher::check(config, answered.map(|address| (address, &build)), report).await;
-    }
-
     let work_dir = &flags.directories.work_dir;
     let has_state = Path::new(work_dir).join("meta").exists();
     let found = has_state.then(|| recovery::inspect(work_dir, &flags.directories.runtime_dir));
+    let checkpoints = found.iter().flatten().find_map(|all| all.slave.as_ref());
+    if let Some(config) = containers.filter(|_| rollback_to.is_none()) {
+        let running = answered.map(|address| (address, &build));
+        fetcher::check(config, running, checkpoints, report).await;
+    }
+
     let predecessor = tasks::Predecessor {
         answered,
         local: &place.local,
-        checkpoints: found.iter().flatten().find_map(|all| all.slave.as_ref()),
+        checkpoints,
     };
     let executors = tasks::check(&flags, predecessor, report).await;
     if let Some((answered, version)) = &running {

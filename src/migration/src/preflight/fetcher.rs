@@ -3,26 +3,45 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use agent_core::recovered::RecoveredSlave;
 use cli::mesos::output::escaped;
 use containerizer::{Config, checkpoint, paths};
 use daemon::forks::Daemon;
+use proto::mesos::CommandInfo;
 use proto::mesos::command_info::Uri;
 use proto::mesos::slave::ContainerConfig;
-use stout::Version;
+use stout::{Version, downloads, secrets};
 
 use super::mounts::quote;
-use super::{Report, guard_notes, peers};
+use super::{Report, checkpoints, guard_notes, peers};
 use crate::migrate::build::{self, Build};
 
-/// The first release whose archives keep the files of volumes.
-const FIRST_THAT_KEEPS: (u32, u32) = (0, 11);
+/// The first release whose archives keep the files of volumes, and that hides a URI's secrets.
+const FIRST_SAFE: (u32, u32) = (0, 11);
 
 /// `running` is the address of the agent that runs, and its build.
-pub async fn check(agent: &Config, running: Option<(&str, &Build)>, report: &Report) {
+pub async fn check(
+    agent: &Config,
+    running: Option<(&str, &Build)>,
+    checkpoints: Option<&RecoveredSlave>,
+    report: &Report,
+) {
     check_old_cache(&agent.fetcher_cache_dir, report);
+    if is_safe(running).await {
+        return;
+    }
+
+    let names = containers_with_secret_uris(&agent.runtime_dir, checkpoints);
+    if !names.is_empty() {
+        report.warn(escaped(&format!(
+            "a URI of {} has a login or a query, which Apache Mesos and Mesos in Rust 0.10 write \
+             to the task's stderr: if it is a secret, change it after the restart",
+            guard_notes::list(&names)
+        )));
+    }
 
     let names = containers_with_archives(&agent.runtime_dir);
-    if !names.is_empty() && !keeps_files(running).await {
+    if !names.is_empty() {
         report.warn(escaped(&format!(
             "at the next launch of {}: a fetched archive no longer replaces the files of a \
              persistent volume. If an archive updates files there, let the command copy them",
@@ -31,7 +50,7 @@ pub async fn check(agent: &Config, running: Option<(&str, &Build)>, report: &Rep
     }
 }
 
-async fn keeps_files(running: Option<(&str, &Build)>) -> bool {
+async fn is_safe(running: Option<(&str, &Build)>) -> bool {
     let Some((address, Build::Ours { .. })) = running else {
         return false;
     };
@@ -39,16 +58,44 @@ async fn keeps_files(running: Option<(&str, &Build)>) -> bool {
     let release = release
         .flatten()
         .and_then(|text| Version::parse(&text).ok());
-    release.is_some_and(|release| (release.major, release.minor) >= FIRST_THAT_KEEPS)
+    release.is_some_and(|release| (release.major, release.minor) >= FIRST_SAFE)
+}
+
+fn read_config(runtime_dir: &Path, id: &str) -> Option<ContainerConfig> {
+    let path = paths::container(runtime_dir, id).join(paths::CONFIG);
+    checkpoint::read_message(&path).ok()?
+}
+
+/// A Docker container is known only from the checkpoint of its executor.
+fn containers_with_secret_uris(
+    runtime_dir: &Path,
+    agent: Option<&RecoveredSlave>,
+) -> BTreeSet<String> {
+    let of_mesos = paths::list(runtime_dir).into_iter().filter_map(|id| {
+        let config = read_config(runtime_dir, &id)?;
+        has_secret_uri(&config.command_info).then(|| guard_notes::name(&id, &config))
+    });
+
+    let runs = agent.into_iter().flat_map(checkpoints::runs);
+    let of_docker = runs.filter_map(|run| {
+        let command = run.executor()?.command.as_ref()?;
+        let is_named = run.containerizer() == Some("docker") && has_secret_uri(command);
+        is_named.then(|| format!("executor '{}'", run.key.1))
+    });
+    of_mesos.chain(of_docker).collect()
+}
+
+/// Earlier agents cannot fetch inline content, so they have shown none.
+fn has_secret_uri(command: &CommandInfo) -> bool {
+    let uris = command.uris.iter().map(|uri| uri.value.as_str());
+    let mut remote = uris.filter(|uri| downloads::inline_content(uri).is_none());
+    remote.any(|uri| secrets::uri(uri) != uri)
 }
 
 /// The Mesos containers that have a persistent volume, and have unpacked an archive. A pod's task
 /// can also reach its executor's volume, and is then named by that executor.
 fn containers_with_archives(runtime_dir: &Path) -> BTreeSet<String> {
-    let read = |id: &str| -> Option<ContainerConfig> {
-        let path = paths::container(runtime_dir, id).join(paths::CONFIG);
-        checkpoint::read_message(&path).ok()?
-    };
+    let read = |id: &str| read_config(runtime_dir, id);
     let name = |id: String| -> Option<String> {
         let config = read(&id).filter(|one| one.command_info.uris.iter().any(is_unpacked))?;
         if has_persistent_volume(&config) {

@@ -47,7 +47,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     {
         let daemon = Daemon::Master;
         upgrade::check_own_release(daemon, &answered, report).await;
-        super::passwords::check_predecessor(daemon, &answered, report).await;
+        super::passwords::check_predecessor(daemon, &answered, &argv, report).await;
         let build = peers::build_name(daemon, &answered, &version).await;
         report.warn(format!(
             "{build} serves {answered}: stop that master before you start this one"

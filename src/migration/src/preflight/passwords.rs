@@ -13,10 +13,12 @@ const FLAGS: [&str; 4] = [
     "modules",
 ];
 
-/// Reads `/flags` without credentials, so it says nothing of a daemon that wants them.
-pub async fn check_predecessor(daemon: Daemon, address: &str, report: &Report) {
+/// Reads `/flags` without credentials. If the daemon wants them, the new flags `argv` stand in.
+pub async fn check_predecessor(daemon: Daemon, address: &str, argv: &[String], report: &Report) {
     let server = peers::server(daemon, address);
-    let flags = peers::ask(server.daemon_flags()).await.unwrap_or_default();
+    let Some(flags) = peers::ask(server.daemon_flags()).await else {
+        return check_given(argv, report);
+    };
 
     for name in FLAGS {
         if flags
@@ -26,6 +28,23 @@ pub async fn check_predecessor(daemon: Daemon, address: &str, report: &Report) {
             report.warn(format!(
                 "the running daemon shows a password of --{name} in /flags and in its log: change \
                  the password after the restart"
+            ));
+        }
+    }
+}
+
+fn check_given(argv: &[String], report: &Report) {
+    let given = super::flags::given(argv);
+    for name in FLAGS {
+        let Some(value) = given.get(name) else {
+            continue;
+        };
+        let file = std::fs::read(value.strip_prefix("file://").unwrap_or(value));
+        let content = stout::text::of_file(file);
+        if has_password(name, content.as_ref().unwrap_or(value)) {
+            report.warn(format!(
+                "--{name} has a password, which Apache Mesos and Mesos in Rust 0.10 show in /flags \
+                 and in the log: if one of them has run with it, change it after the restart"
             ));
         }
     }
