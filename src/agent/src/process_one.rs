@@ -29,7 +29,7 @@ pub(crate) fn split_off() -> Option<ExitCode> {
     match unsafe { fork() } {
         Ok(ForkResult::Parent { child }) => return Some(collect_children(&signals, child)),
         Ok(ForkResult::Child) => {}
-        Err(error) => eprintln!(
+        Err(error) => logging::errln!(
             "Processes that tasks leave behind will not be collected: failed to fork: {error}"
         ),
     }

@@ -17,9 +17,9 @@ pub fn start() {
         let source = Source { argv: &[], environment: &environment(), prefix: Some("MESOS_"), read_file: &read_file };
         let (flags, loaded) = load(LoggingFlags::defaults(), &source);
         if let Err(error) = loaded {
-            eprintln!("libmesos: {error}");
+            logging::errln!("libmesos: {error}");
         }
         let logging = flags.initialize_driver_logging.then(|| Logging::start("mesos", &flags))?;
-        logging.inspect_err(|error| eprintln!("libmesos: {error}")).ok()
+        logging.inspect_err(|error| logging::errln!("libmesos: {error}")).ok()
     });
 }

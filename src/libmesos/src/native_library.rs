@@ -16,7 +16,7 @@ pub extern "system" fn JNI_OnLoad(vm: *mut sys::JavaVM, _reserved: *mut c_void) 
     let vm = unsafe { JavaVM::from_raw(vm) };
     let marked = std::panic::catch_unwind(|| vm.attach_current_thread(|env| mark_as_loaded(env)));
     if !matches!(marked, Ok(Ok(()))) {
-        eprintln!("libmesos: org.apache.mesos.MesosNativeLibrary is not on the class path");
+        logging::errln!("libmesos: org.apache.mesos.MesosNativeLibrary is not on the class path");
     }
     sys::JNI_VERSION_1_6
 }

@@ -56,7 +56,7 @@ fn tell(callbacks: Callbacks, mut next: impl FnMut() -> Option<Notice> + Send + 
                 Notice::Event(event) => ("received", vec![Argument::of(&*event)]),
             };
             if !callbacks.call(method, &arguments) {
-                eprintln!("Exception thrown during `{method}` call");
+                logging::errln!("Exception thrown during `{method}` call");
                 std::process::abort();
             }
         }
