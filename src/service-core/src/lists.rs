@@ -91,6 +91,7 @@ pub struct Task {
     pub health_check: Option<IgnoredAny>,
     pub statuses: Vec<Status>,
     pub container: Option<Container>,
+    pub labels: Vec<Label>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -192,15 +193,10 @@ impl Framework {
         !self.has_tasks() && self.unreachable_tasks.is_empty()
     }
 
-    /// The count that its last scheduler has declared, if it is a service.
-    pub fn replicas(&self) -> Option<usize> {
-        let key = outcomes::declared::framework_key(&self.name);
-        self.label_values(&key).next()?.parse().ok()
-    }
-
     /// Whether it is a service with a count of 0, of which no replica may still run.
     pub fn is_stopped(&self) -> bool {
-        self.replicas() == Some(0) && self.is_empty()
+        let key = outcomes::declared::framework_key(&self.name);
+        self.label_values(&key).next() == Some("0") && self.is_empty()
     }
 
     pub fn active_tasks(&self) -> impl Iterator<Item = &Task> {

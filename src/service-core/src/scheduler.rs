@@ -76,8 +76,6 @@ pub struct Start {
     pub history: Vec<Arc<Template>>,
     /// It has, or may have, run before it was stopped, so it must get the same build again.
     pub was_stopped: bool,
-    /// This start has lowered the count or changed the version, so its user wants `tasks` to go.
-    pub retires_tasks: bool,
 }
 
 pub enum Input {
@@ -187,8 +185,6 @@ pub struct Scheduler {
     agent_timeout: Option<Duration>,
     /// The tasks whose failure does not end an update.
     excused: BTreeSet<String>,
-    /// See [`Start::retires_tasks`].
-    retires_inherited: bool,
     /// The first reboot that has ended a new replica during the update.
     reboot: Option<Reboot>,
     /// The versions that are known to have a health check.
@@ -248,7 +244,6 @@ impl Scheduler {
             implicit_version: implicit,
             awaited_agent: None,
             excused: start.earlier,
-            retires_inherited: start.retires_tasks,
             checked_versions,
             agent_timeout: start.agent_timeout,
             is_subscribed: false,

@@ -241,7 +241,6 @@ impl Service {
             .filter(|task| task.health_check.is_some());
         let has_ended = |task: &&lists::Task| task.state == lists::State::Inactive;
         let ended = found.tasks.iter().filter(has_ended);
-        let lowers_count = found.replicas() > Some(self.definition().replicas());
 
         subscription.framework_id = Some(found.id.clone());
         subscription.user = Some(found.user.clone());
@@ -253,7 +252,6 @@ impl Service {
             implicit_version: Some(versions.implicit),
             update,
             was_stopped: found.label_values(STOPPED_LABEL).next().is_some(),
-            retires_tasks: lowers_count || begins_update,
             ..Start::default()
         };
     }
@@ -324,5 +322,7 @@ fn inherit(listed: &lists::Task, lists: &Lists) -> Task {
     let ranges = listed.resources.port_ranges().into_iter();
     task.ports = ranges.flat_map(|(first, last)| first..=last).collect();
     task.size = Some(capacity::size_of(&listed.resources));
+    let count = (listed.labels.iter()).find(|label| label.key == declared::REPLICAS);
+    task.launch_count = count.and_then(|label| label.value.parse().ok());
     task
 }

@@ -224,7 +224,6 @@ impl Team {
             } else {
                 Update::Idle
             },
-            retires_tasks: template.version != self.template.version,
             ..Start::default()
         };
         for process in cluster.of_team(self.number) {

@@ -68,7 +68,7 @@ impl Scheduler {
 
         // A lower count takes effect in a new scheduler, which inherits the replicas. Any other
         // surplus is a returned replica, which may recover before its replacement ever works.
-        if !self.retires_inherited {
+        if !self.live().any(|task| self.predates_change(task)) {
             return;
         }
         let inherited = self.live().filter(|task| task.size.is_some()).count();
@@ -88,6 +88,11 @@ impl Scheduler {
             load.entry(task.agent).and_modify(|count| *count -= 1);
             self.kill(&task.id, Report::Surplus);
         }
+    }
+
+    /// Whether the user has lowered the count or changed the version since the task's launch.
+    fn predates_change(&self, task: &Task) -> bool {
+        task.launch_count > Some(self.definition().replicas()) || self.is_old(&task.id)
     }
 
     /// The IDs of `wanted` healthy replicas: at different sites, of the preferred version, then on

@@ -32,6 +32,8 @@ pub struct Task {
     pub ports: Vec<u64>,
     /// Set if an earlier process launched it, possibly with other options.
     pub size: Option<Size>,
+    /// The service's count at the launch of an inherited replica.
+    pub launch_count: Option<usize>,
     pub phase: Phase,
     pub healthy: Option<bool>,
     /// When this process launched it, or first heard of it.

@@ -279,21 +279,3 @@ fn a_service_that_was_stopped_keeps_its_stored_image() {
         listed[0]["labels"] = labels.collect();
     }
 }
-
-#[test]
-fn only_a_lower_count_or_another_version_retires_tasks() {
-    let web = |options: &str| Definition::of(&format!("--name web --replicas {options}"));
-    let lists = lists(&[framework(&web("2 -- v1"))], "");
-
-    for (options, expected) in [
-        ("2 -- v1", false),
-        ("3 -- v1", false),
-        ("1 -- v1", true),
-        ("2 -- v2", true),
-    ] {
-        let Ok(Decision::Subscribe(found)) = alone(&web(options)).decide(&lists, None) else {
-            panic!("{options} does not subscribe");
-        };
-        assert_eq!(found.start.retires_tasks, expected, "{options}");
-    }
-}

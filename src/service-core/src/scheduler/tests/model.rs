@@ -55,6 +55,7 @@ struct Process {
     /// Its failed check neither passes again nor kills it.
     is_lenient: bool,
     launched: Duration,
+    launch_count: usize,
     first_healthy: Option<Duration>,
     actual: TaskStatus,
     known_to_master: TaskStatus,

@@ -356,3 +356,14 @@ fn a_restart_spares_a_returned_replica_whose_replacement_does_not_work() {
     world.run(30);
     assert_eq!((world.count("v1"), world.kills), (2, 0));
 }
+
+#[test]
+fn a_scale_down_outlasts_a_further_change_and_a_restart() {
+    let mut world = started(Goal::Replicas(6), 2);
+    world.fail_checks(6);
+    world.scale_to(2, "-- v1");
+    world.scale_to(3, "-- v1");
+    world.restart_scheduler();
+    world.run(30);
+    assert_eq!(world.count("v1"), 3);
+}

@@ -122,6 +122,7 @@ impl World {
                 has_check: true,
                 is_lenient: false,
                 launched: self.now,
+                launch_count: self.template.definition.replicas(),
                 first_healthy: None,
                 agent,
                 actual: status(&id, agent, TaskStaging),

@@ -17,13 +17,11 @@ impl World {
     /// Restarts the scheduler with `--update` and these options.
     pub fn update_to(&mut self, options: &str) {
         self.history.get_or_insert_default();
-        let before = std::mem::replace(&mut self.template, template(self.goal, options));
-        let retires_tasks = before.version != self.template.version
-            || before.definition.replicas() > self.template.definition.replicas();
+        self.template = template(self.goal, options);
         self.failed_version
             .take_if(|version| *version != self.template.version);
         self.has_acknowledged_failure = false;
-        self.start_scheduler(self.processes.keys().cloned().collect(), retires_tasks);
+        self.start_scheduler(self.processes.keys().cloned().collect());
     }
 
     /// Like [`World::update_to`], in a process that knows the present version.
@@ -41,10 +39,10 @@ impl World {
     }
 
     pub fn restart_scheduler(&mut self) {
-        self.start_scheduler(BTreeSet::new(), false);
+        self.start_scheduler(BTreeSet::new());
     }
 
-    fn start_scheduler(&mut self, earlier: BTreeSet<String>, retires_tasks: bool) {
+    fn start_scheduler(&mut self, earlier: BTreeSet<String>) {
         self.disconnect();
         self.is_suppressed = true;
 
@@ -58,6 +56,7 @@ impl World {
         let tasks = listed.map(|(id, process)| Task {
             hostname: Some(process.agent.to_string()),
             size: Some([0.1, TASK_MEMORY, 0.0]),
+            launch_count: Some(process.launch_count),
             ..Task::new(id, &process.agent.to_string())
         });
         let ended = self.processes.iter();
@@ -75,7 +74,6 @@ impl World {
             },
             agent_timeout: None,
             was_stopped: false,
-            retires_tasks,
             history: self.history.clone().unwrap_or_default(),
         };
 
