@@ -43,7 +43,7 @@ fn check_previous_secrets(flag: &str, value: &str, target: Option<Release>, repo
 }
 
 /// The regular file that a flag's value names.
-fn file_in(value: &str) -> Option<&Path> {
+pub(super) fn file_in(value: &str) -> Option<&Path> {
     let value = value.trim();
     Some(Path::new(value.strip_prefix("file://").unwrap_or(value))).filter(|path| path.is_file())
 }

@@ -66,14 +66,15 @@ fn read_config(runtime_dir: &Path, id: &str) -> Option<ContainerConfig> {
     checkpoint::read_message(&path).ok()?
 }
 
-/// A Docker container is known only from the checkpoint of its executor.
+/// A pod's task is named by its executor. Only its executor's checkpoint shows a Docker container.
 fn containers_with_secret_uris(
     runtime_dir: &Path,
     agent: Option<&RecoveredSlave>,
 ) -> BTreeSet<String> {
     let of_mesos = paths::list(runtime_dir).into_iter().filter_map(|id| {
-        let config = read_config(runtime_dir, &id)?;
-        has_secret_uri(&config.command_info).then(|| guard_notes::name(&id, &config))
+        read_config(runtime_dir, &id).filter(|config| has_secret_uri(&config.command_info))?;
+        let root = id.split('.').next()?;
+        Some(guard_notes::name(root, &read_config(runtime_dir, root)?))
     });
 
     let runs = agent.into_iter().flat_map(checkpoints::runs);

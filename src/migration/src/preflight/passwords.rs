@@ -39,8 +39,8 @@ fn check_given(argv: &[String], report: &Report) {
         let Some(value) = given.get(name) else {
             continue;
         };
-        let file = std::fs::read(value.strip_prefix("file://").unwrap_or(value));
-        let content = stout::text::of_file(file);
+        let file = super::access_files::file_in(value);
+        let content = file.and_then(|path| stout::text::of_file(std::fs::read(path)).ok());
         if has_password(name, content.as_ref().unwrap_or(value)) {
             report.warn(format!(
                 "--{name} has a password, which Apache Mesos and Mesos in Rust 0.10 show in /flags \
