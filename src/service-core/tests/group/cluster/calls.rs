@@ -4,6 +4,7 @@ use proto::mesos::v1::TaskState::{TaskDropped, TaskGone, TaskUnreachable};
 use proto::mesos::v1::TaskStatus;
 use proto::mesos::v1::task_status::Reason;
 use service_core::Definition;
+use service_core::lists::Label;
 use service_core::placement::Launch;
 use service_core::scheduler::Task;
 
@@ -31,6 +32,10 @@ impl World {
             self.log(format_args!("    {id} is launched on node{agent}"));
             let info = self.master.frameworks[framework_id].info.clone();
             let mut replica = Replica::new(id.clone(), agent, info);
+            for label in task.labels.iter().flat_map(|all| &all.labels) {
+                let (key, value) = (label.key.clone(), label.value().to_owned());
+                replica.labels.push(Label { key, value });
+            }
             let is_broken = task.command.as_ref().unwrap().value() == BROKEN;
             replica.fails_at = is_broken.then(|| self.within(LONGEST_BROKEN_LIFE));
             self.check_launch(&replica, &task, definition);

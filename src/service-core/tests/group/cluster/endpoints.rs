@@ -98,6 +98,6 @@ fn task(replica: &Replica) -> lists::Task {
             healthy: replica.forwarded.healthy,
         }],
         container: None,
-        labels: Vec::new(),
+        labels: replica.labels.clone(),
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use proto::mesos::v1::TaskState::{self, *};
 use proto::mesos::v1::task_status::{Reason, Source};
 use proto::mesos::v1::{AgentId, TaskId, TaskStatus};
+use service_core::lists::Label;
 use service_core::scheduler::Input;
 
 use super::Info;
@@ -19,6 +20,7 @@ pub struct Replica {
     pub agent: usize,
     /// As its agent remembers it.
     pub framework: Rc<Info>,
+    pub labels: Vec<Label>,
     pub state: TaskState,
     pub healthy: Option<bool>,
     /// Set for a broken version.
@@ -63,6 +65,7 @@ impl Replica {
             id,
             agent,
             framework,
+            labels: Vec::new(),
             state: TaskStaging,
             healthy: None,
             fails_at: None,
