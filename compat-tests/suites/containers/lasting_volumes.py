@@ -165,7 +165,8 @@ def test_a_read_only_path_that_is_mapped_to_itself_spares_the_volumes_in_it(targ
             return site.run(command, with_volumes(*volumes))
 
         for path in (app / "logs", tmp_path / "alias"):
-            run(f"echo {path.name} >>{path}/lines", path, "RW")
+            run(f"touch {app}/stray; echo {path.name} >>{path}/lines", path, "RW")
+        assert (app / "stray").exists() == (target == "upstream")
         assert (app / "logs/lines").read_text() == "logs\nalias\n"
 
         (outside / "rows").write_text("row")

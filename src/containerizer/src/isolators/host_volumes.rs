@@ -17,6 +17,7 @@ use super::{docker_volume, rootfs, volume_csi, volume_secret};
 use crate::error::Error;
 use crate::isolators::host_paths::Creatable;
 use crate::files::sandbox;
+use crate::steps::confinement;
 use crate::ContainerId;
 
 /// Where a volume comes from.
@@ -170,19 +171,26 @@ fn in_parent_volume(config: &ContainerConfig, path: &Path) -> Option<(PathBuf, M
     })
 }
 
-/// Whether `path`, at which the container has `volume`, contains its sandbox or another volume.
-/// A read-only mount there would stop their writes, and refuse a link on the way to them.
-fn covers_others(config: &ContainerConfig, volume: &Volume, path: &Path) -> bool {
-    let Ok(real) = path.canonicalize() else { return true };
-    let leads_into = |other: &Path| other.canonicalize().is_ok_and(|to| to.starts_with(&real));
-    let is_covered = |other: &Volume| {
-        let at = Path::new(&other.container_path);
-        let is_written = at.is_absolute() && other.mode() == Mode::Rw;
-        other != volume && (at.starts_with(path) || (is_written && leads_into(at)))
+/// Whether a host path that is mapped to itself gets a mount: to be read-only, or to stay writable
+/// inside one that is.
+fn is_mounted_over_itself(config: &ContainerConfig, path: &Path) -> bool {
+    let volumes = || config.container_info.iter().flat_map(|info| &info.volumes);
+    let contains = |outer: &Path, inner: &Path| {
+        matches!((outer.canonicalize(), inner.canonicalize()), (Ok(outer), Ok(inner)) if inner.starts_with(&outer))
     };
 
-    let mut volumes = config.container_info.iter().flat_map(|info| &info.volumes);
-    leads_into(Path::new(&config.directory)) || volumes.any(is_covered)
+    // A read-only mount would stop the writes to the sandbox, and none may lie over a shared mount.
+    let spared = volumes().filter_map(|one| match source(one, true) {
+        Ok(Source::HostBothWays(path)) if one.mode() == Mode::Rw => Some(path),
+        _ => None,
+    });
+    let spared = Vec::from_iter(spared.chain([PathBuf::from(&config.directory)]));
+
+    volumes().filter(|one| one.mode() == Mode::Ro).any(|one| {
+        let at = Path::new(&one.container_path);
+        let is_to_itself = confinement::host_path(one) == Some(at);
+        is_to_itself && contains(at, path) && !spared.iter().any(|inner| contains(at, inner))
+    })
 }
 
 fn mount(
@@ -223,8 +231,7 @@ fn mount(
         }
     };
     let target = mount_point(config, sandbox_directory, &volume.container_path, source.is_dir())?;
-    // A path that is mapped to itself needs a mount only to be read-only.
-    if source != target || (read_only && !covers_others(config, volume, &source)) {
+    if source != target || is_mounted_over_itself(config, &source) {
         mounts.push(rootfs::bind(&source, &target, libc::MS_REC | if read_only { libc::MS_RDONLY } else { 0 }));
     }
     Ok(mounts)

@@ -47,7 +47,10 @@ pub fn cover_host(info: &ContainerLaunchInfo, mut untrusted: Untrusted) -> Resul
             create_target(one, &untrusted)?;
         }
         make_from(Some(source), one, &untrusted).map_err(not_mounted(one))?;
-        untrusted.add(one.source(), &named.target, &one.target);
+        // A path that is mounted over itself keeps the host's own links, such as `/etc/localtime`.
+        if Path::new(one.source()) != Path::new(&named.target) {
+            untrusted.add(one.source(), &named.target, &one.target);
+        }
     }
     Ok(())
 }
