@@ -126,11 +126,33 @@ def root():
         subprocess.run(["umount", "--lazy", name], check=True)
 
 
-def test_the_writers_of_a_destroyed_volume_cannot_write_to_its_mount_disk(root):
+def mount_disk(root):
+    """The agent's resources, and the argument of CREATE for a volume on that disk."""
     source = {"type": "MOUNT", "mount": {"root": str(root)}}
     disk = messages.scalar("disk", 1.0, role="dev", disk={"source": source})
     resources = json.dumps([*messages.resources(8, 8192, 1000), disk])
-    volumes = {"volumes": [volume("a", "shared", source=source)]}
+    return resources, {"volumes": [volume("a", "shared", source=source)]}
+
+
+def test_a_task_fails_while_its_mount_disk_is_not_mounted(root):
+    resources, volumes = mount_disk(root)
+    with linux_agent(resources=resources, **DEFAULTS) as site:
+        site.batch.accept(lambda _: [{"type": "CREATE", "create": volumes}])
+        site.run("echo row >shared/rows", resources=volumes["volumes"])
+
+        subprocess.run(["umount", "--lazy", root], check=True)
+        try:
+            name = site.launch("echo lost >>shared/rows", resources=volumes["volumes"])
+            (status,) = site.batch.wait([name])
+        finally:
+            subprocess.run(["mount", "--bind", root, root], check=True)
+        assert status["state"] == "TASK_FAILED"
+        assert f"its disk '{root}' is not mounted" in status["message"]
+        assert site.run("cat shared/rows", resources=volumes["volumes"]) == "row\n"
+
+
+def test_the_writers_of_a_destroyed_volume_cannot_write_to_its_mount_disk(root):
+    resources, volumes = mount_disk(root)
 
     def may_write():
         return subprocess.run(["test", "-w", "."], cwd=root, **DAEMON).returncode == 0
@@ -145,6 +167,11 @@ def test_the_writers_of_a_destroyed_volume_cannot_write_to_its_mount_disk(root):
         site.batch.accept(lambda _: [{"type": "DESTROY", "destroy": volumes}])
         eventually(lambda: not (root / "rows").exists(), 60, "the disk is empty")
         assert not may_write()
+
+        # The next volume's root task can switch to any user.
+        site.batch.accept(lambda _: [{"type": "CREATE", "create": volumes}])
+        site.run("touch shared/rows", resources=volumes["volumes"])
+        assert can_read("bin", root / "rows")
 
 
 def test_a_shared_volume_is_linked_and_keeps_its_owner_and_mode():
@@ -195,30 +222,50 @@ def test_a_range_of_groups_still_opens_a_volume_that_a_pod_has_got():
         assert owner(directory_of(site) / "late") == "bin"
 
 
-def test_only_a_volume_that_is_linked_while_it_is_empty_is_closed_to_strangers():
-    with agent_with_volumes("abcd", **DEFAULTS) as site:
+def test_a_volume_is_closed_only_when_roots_empty_directory_goes_to_another_user():
+    with agent_with_volumes("abcdef", **DEFAULTS) as site:
         (directory_of(site, "b") / "rows").touch()
+        (directory_of(site, "b") / "rows").chmod(0o666)
         directory_of(site, "c").chmod(0o777)
-        assert directory_of(site).stat().st_mode & 0o7777 == 0o755
 
-        def is_open_after_use(name):
-            site.run("echo row >>data/rows", resources=(volume(name),))
+        def is_open_after_use(name, user="daemon"):
+            site.run("echo row >>data/rows", resources=(volume(name),), user=user)
             return can_read("nobody", directory_of(site, name) / "rows")
 
-        assert list(map(is_open_after_use, "abca")) == [False, True, True, False]
+        assert list(map(is_open_after_use, "abc")) == [False, True, True]
+        assert [is_open_after_use(name, "root") for name in "ad"] == [False, True]
 
         # The next task's user gets the volume, as on Apache Mesos.
-        assert site.run("cat data/rows", resources=(volume(),), user="daemon") == "row\nrow\n"
+        assert site.run("cat data/rows", resources=(volume(),), user="bin") == "row\nrow\n"
         assert not can_read("nobody", directory_of(site) / "rows")
 
+        # The operator opens a volume that is still empty.
+        site.run("true", resources=(volume("e"),), user="daemon")
+        directory_of(site, "e").chmod(0o755)
+        assert is_open_after_use("e")
+
         site.restart(disabled_guards="private_directories")
-        assert list(map(is_open_after_use, "ad")) == [True, True]
+        assert list(map(is_open_after_use, "af")) == [True, True]
+
+
+def test_a_task_that_drops_root_enters_its_volume_also_if_0_11_has_closed_that():
+    drop = "setpriv --reuid=daemon --regid=daemon --clear-groups"
+    command = f"mkdir data/db && chown daemon . data/db && {drop} touch data/db/rows"
+    with agent_with_volumes("abc", **DEFAULTS) as site:
+        directory_of(site, "b").chmod(0o4750)
+        for name in "ab":
+            site.run(command, resources=(volume(name),))
+            assert owner(directory_of(site, name) / "db/rows") == "daemon"
+
+        tasks = in_pod("sidecar", "nobody", "true"), in_pod("db", "root", "touch data/rows")
+        start_group(site, "pod", *tasks, disks=[volume("c", "shared")])
+        assert can_read("daemon", directory_of(site, "c") / "rows")
 
 
 @pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))
 def test_an_image_that_switches_to_its_own_user_reads_a_volume_that_was_closed(tmp_path):
     with agent_with_volumes(**DEFAULTS) as site:
-        site.run("echo row >data/rows", resources=(volume(),))
+        site.run("echo row >data/rows", resources=(volume(),), user="nobody")
         site.run("echo row >data/rows && chmod 00750 data/", resources=(volume("b"),))
 
         site.restart(**plain_image.flags(tmp_path))

@@ -14,6 +14,7 @@
 //! | `lasting` | The volumes of a `ContainerInfo` that should keep data |
 //! | `obstacle` | Why a volume is not mounted, and the remedy |
 //! | `access` | Which users may enter and write a volume |
+//! | `role_directory` | The same for the volumes of Docker containers |
 //! | `read_only` | The protection of a linked volume in mode RO |
 //! | `contents` | Whether a volume is empty |
 
@@ -25,6 +26,7 @@ pub(crate) mod nested;
 mod obstacle;
 pub(crate) mod reach;
 pub(crate) mod read_only;
+mod role_directory;
 pub(crate) mod site;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

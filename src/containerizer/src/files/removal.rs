@@ -6,6 +6,7 @@ use std::path::Path;
 use linux::mounts;
 
 use crate::files::sandbox;
+use crate::placement::access;
 
 /// Removes a directory and its content. Mounts on it or below it are detached first. A missing directory is no error. Blocks.
 pub fn remove_directory(path: &Path) -> io::Result<()> {
@@ -37,7 +38,10 @@ pub fn empty_directory(path: &Path) -> io::Result<()> {
             } else {
                 std::fs::remove_file(entry.path())
             })
-        })
+        })?;
+        // The files are gone, so a disk that stays closed does not fail the deletion.
+        let _ = guards::Held::trusted(&path).and_then(|held| access::undo_closing(&held));
+        Ok(())
     }))
 }
 

@@ -47,6 +47,8 @@ pub(crate) enum Obstacle {
     Occupied,
     #[error("its directory '{}' is missing", .0.display())]
     NoDirectory(PathBuf),
+    #[error("its disk '{}' is not mounted", .0.display())]
+    NoDisk(PathBuf),
     #[error(
         "its directory '{}' is inside the agent's container, and would be deleted with that",
         .0.display()
@@ -60,11 +62,12 @@ pub(crate) enum Obstacle {
 }
 
 impl Obstacle {
-    /// Whether the task also fails on Apache Mesos, and therefore without the guard.
+    /// Whether the task fails without the guard too, because its volume has data that it expects,
+    /// or because it fails on Apache Mesos.
     pub fn always_refuses(&self) -> bool {
         matches!(
             self,
-            Self::Occupied | Self::NoDirectory(_) | Self::Failed(_)
+            Self::Occupied | Self::NoDirectory(_) | Self::NoDisk(_) | Self::Failed(_)
         )
     }
 
@@ -87,11 +90,15 @@ impl Obstacle {
             }
             Self::StartedWithout => "Launch the task on a new executor",
             Self::SharedPath => "Give these tasks the same container_path, or launch them singly",
+            Self::NeedsIsolator("filesystem/linux") => {
+                "Add that isolator to the agent's --isolation, with --volume_gid_range if a task \
+                 in any group there has another user than its executor"
+            }
             Self::NeedsIsolator(_) => "Add that isolator to the agent's --isolation",
             Self::Indirect => "Give the task that other volume itself, at this container_path",
             Self::Docker(obstacle) => obstacle.remedy(),
             Self::Unseen => "Launch the task again afterwards",
-            Self::NoDirectory(_) => {
+            Self::NoDirectory(_) | Self::NoDisk(_) => {
                 "Mount the volume's disk or restore the directory, and launch the task again"
             }
             Self::InAgentsContainer(_) => {

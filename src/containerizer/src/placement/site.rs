@@ -7,6 +7,7 @@ use std::path::{Component, Path, PathBuf};
 
 use guards::Held;
 use linux::mounts::{self, Mount};
+use proto::mesos::resource::disk_info::source;
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{Resource, Volume};
 
@@ -72,6 +73,8 @@ pub(crate) struct Site<'a> {
     pub mounts: bool,
     /// Set if Docker runs the container.
     pub docker: Option<&'a DockerObstacles>,
+    /// Whether the agent has the Docker containerizer.
+    pub has_docker: bool,
     /// The paths in the sandbox at which the agent had put volumes before this update.
     pub former_paths: &'a [String],
     /// Read at its first use.
@@ -147,8 +150,24 @@ impl Site<'_> {
 
         match directory.try_exists() {
             Ok(false) => Err(Obstacle::NoDirectory(directory)),
+            Ok(true) if self.is_unmounted(volume, &directory) => Err(Obstacle::NoDisk(directory)),
             Ok(true) | Err(_) => Ok(()),
         }
+    }
+
+    /// The directory of a MOUNT disk's volume is the mount point, which outlasts the mount. This is
+    /// the test of the agent's start. A plugin can publish its disk without a mount.
+    fn is_unmounted(&self, volume: &Resource, directory: &Path) -> bool {
+        let is_missing = |table: &[Mount]| {
+            let real = directory.canonicalize();
+            real.is_ok_and(|real| table.iter().all(|mount| mount.target != real))
+        };
+
+        // A table that changes while it is read can lack an entry, so a second one must agree.
+        is_on_mount_disk(volume)
+            && volume.provider_id.is_none()
+            && self.mount_table().is_ok_and(is_missing)
+            && mounts::table().is_ok_and(|table| is_missing(&table))
     }
 
     /// Fails if the volume's directory would be deleted with the agent's container.
@@ -241,6 +260,11 @@ pub(super) enum Occupant {
     Link,
     Other,
     Nothing,
+}
+
+pub(super) fn is_on_mount_disk(volume: &Resource) -> bool {
+    let source = volume.disk.as_ref().and_then(|disk| disk.source.as_ref());
+    source.is_some_and(|source| source.r#type() == source::Type::Mount)
 }
 
 pub(super) fn is_same(one: &Path, other: &Path) -> bool {

@@ -53,6 +53,7 @@ impl Scene {
             mapped: Path::new(MAPPED),
             mounts: false,
             docker: None,
+            has_docker: false,
             former_paths: &[],
             mount_table: Default::default(),
         }

@@ -86,7 +86,7 @@ async fn open(agent: &Arc<Config>, executor: &Container, tasks: &[&TaskRequest])
     for (held, writers) in volumes {
         let dependency = Dependency::file_systems(volume_path(&agent.work_dir, &held.resource));
         let (agent, sandbox, volume) = (Arc::clone(agent), sandbox.clone(), held.resource.clone());
-        let open = move || access::open_to(&agent.work_dir, &sandbox, &volume, &writers);
+        let open = move || access::open_to(&agent, &sandbox, &volume, &writers);
 
         // Only the end of the container cancels the call.
         let _ = blocking::run_as("look", dependency, open).await;

@@ -34,6 +34,7 @@ pub fn site<'a>(
         mapped: &agent.sandbox_directory,
         mounts: docker.is_some() || shared_mounts::mounts_volumes(agent),
         docker,
+        has_docker: agent.docker.is_some(),
         former_paths: &[],
         mount_table: OnceCell::new(),
     }
