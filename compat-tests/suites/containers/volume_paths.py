@@ -1,13 +1,17 @@
 """A persistent volume is mounted where its task asked."""
 
 import functools
+import json
 import pathlib
+import re
+import subprocess
 import tarfile
 
 import pytest
 
 from harness import cgroups, deadline, http, plain_image, task_groups
 from harness.cli import Mesos
+from harness.cluster import BIN_DIR, plain_environment
 from harness.guarded import sandbox_path, with_volumes
 from harness.long import long
 from harness.persistent_volumes import (
@@ -18,7 +22,6 @@ from harness.persistent_volumes import (
     volume,
 )
 from harness.plain_image import IN_IMAGE
-from harness.preflight import preflight
 from harness.takeover import ROOT, node  # noqa: F401
 from harness.waiting import eventually
 from suites.containers.support.volume_tasks import (
@@ -178,18 +181,19 @@ def test_the_mount_table_is_not_read_again_for_each_volume():
 
 @pytest.mark.needs("mesos-preflight")
 def test_the_check_before_a_rollback_names_the_volumes_that_new_tasks_would_not_get():
-    needs_v1 = "rollback: --launcher: Apache Mesos needs cgroups v1"
     with agent_with_volumes("abc", **DEFAULTS) as site:
         start_group(site, "pod", member("t", writes("t", "data"), [volume("a")]))
         for disk in (volume("b", "db/data"), volume("c")):
             site.reaches(site.launch(SLEEP, resources=(disk,)), "TASK_RUNNING")
 
-        def named(*options, flags=()):
+        def named(*options, flags=(), kind="problems"):
             own = [one for one in site.agent.arguments() if not one.startswith("--isolation")]
-            problems = [needs_v1] if options and cgroups.V2 else []
-            found = preflight(*options, "agent", *own, *flags, status=len(problems))
-            assert found["PROBLEM"] == problems
-            return [line.split("'")[1] for line in found["warning"] if "does not mount" in line]
+            arguments = [BIN_DIR / "mesos-preflight", "-ojson", *options, "agent", *own, *flags]
+            done = subprocess.run(arguments, capture_output=True, env=plain_environment())
+            found = json.loads(done.stdout)
+            assert done.returncode == bool(options)
+            texts = " ".join(found[kind])
+            return sorted(re.findall(r"volume '(\w+)' is not mounted at \S+ by", texts))
 
         assert named() == []
         assert named("--rollback-to=1.11") == ["a", "b"]
@@ -198,7 +202,8 @@ def test_the_check_before_a_rollback_names_the_volumes_that_new_tasks_would_not_
         # An operator may stop the database before the check.
         create = {"volumes": [volume("idle", "db/data")]}
         site.batch.accept(lambda _: [{"type": "CREATE", "create": create}])
-        eventually(lambda: "idle" in named("--rollback-to=1.11"), 60, "the idle volume is named", 1)
+        warned = functools.partial(named, "--rollback-to=1.11", kind="warnings")
+        assert eventually(warned, 60, "the idle volume is named", 1) == ["idle"]
 
 
 @long

@@ -100,7 +100,7 @@ def test_data_under_an_images_volume_is_named_before_a_switch_and_before_a_rollb
     eventually((directory_of(site, "mapped") / "data/rows").exists, 60, "the row is kept")
     assert "`docker cp`" not in str(site.foreseen()["warning"])
 
-    back = preflight("--rollback-to=0.10", site.agent.process.pid, status=0)["warning"]
+    back = preflight("--rollback-to=0.10", site.agent.process.pid, status=1)["PROBLEM"]
     assert re.findall(r"rollback: task '([\w-]+)'", " ".join(sorted(back))) == [
         "mapped-2",
         "source-2",

@@ -18,7 +18,7 @@ from harness.long import long
 from harness.own_cluster import OwnCluster
 from harness.persistent_volumes import RESOURCES, directory_of, unmounted, volume
 from harness.preflight import preflight
-from harness.takeover import RELEASED, content, node  # noqa: F401
+from harness.takeover import RELEASED, ROOT, content, node  # noqa: F401
 from harness.v1_tasks import MULTI
 from harness.waiting import eventually
 from suites.migration.support.migrate import Migrate, of_tasks
@@ -258,7 +258,7 @@ def test_with_passwords_preflight_names_the_stored_tasks_and_leaves_the_others_t
 
     guarded = [one for one in site.agent.arguments() if "disabled_guards" not in one]
     for options in ([], ["--rollback-to=1.11"]):
-        warnings = preflight(*options, "agent", *guarded, status=0)["warning"]
+        warnings = preflight(*options, "agent", *guarded, status=len(options))["warning"]
         assert named(warnings) == ({} if options else {"volume_refused": ["stored"]})
         assert "not checked: the volumes of executor 'hidden', because" in str(warnings)
 
@@ -298,21 +298,74 @@ def test_of_a_pods_other_users_only_one_with_a_shared_volume_cannot_write(daemon
     assert named(warnings)["pod_users"] == ["shared"]
 
 
+def test_one_line_counts_the_replicas_of_each_service_and_the_verdict_counts_the_tasks(daemons):
+    site = OwnCluster(daemons, resources=RESOURCES, disabled_guards="lasting_volumes")
+    batch = Batch(site.master.address, "marathon")
+    names = ["db.instance-1._app.1", "db.instance-2._app.1", "cache.instance-3._app.1"]
+    for number, name in enumerate(names):
+        start(batch, name, [volume(f"v{number}", "/data")])
+    running(batch, *names)
+
+    command = [clusters.BIN_DIR / "mesos-preflight", str(site.agent.process.pid)]
+    lines = subprocess.check_output(command, text=True).splitlines()
+    (line,) = [one for one in lines if "cannot be mounted" in one]
+    assert line.endswith("The services are 'cache' at '/data' (1), 'db' at '/data' (2)")
+    assert any(one.startswith("3 task(s) need your attention") for one in lines[-2:]), lines
+
+    whole = json.loads(subprocess.check_output([*command, "-ojson"]))
+    assert named(whole["warnings"]) == {"volume_not_kept": sorted(names)}
+
+
+@long
+@pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
+def test_a_pods_user_writes_through_a_rollback_after_the_checks_remedy(node):  # noqa: F811
+    linux = {"isolation": "filesystem/linux,volume/sandbox_path", "launcher": "linux"}
+    site = node("ours", **DEFAULTS | linux | {"cgroups_root": ROOT})
+    site.scheduler.call("TEARDOWN")
+    batch = Batch(site.master.address, "db", user="daemon")
+    launch = pod(sandbox_path("PARENT", "data", "data"), disks=[volume("a")]) | {"user": "nobody"}
+    commits = "while touch data/journal && rm data/journal; do echo >>data/rows; sleep 0.2; done"
+    start(batch, "db", command=commits, **launch)
+    running(batch, "db")
+
+    def await_commits():
+        rows = directory_of(site, "a") / "rows"
+        before = len(content(rows))
+        eventually(lambda: len(content(rows)) > before + 5, 60, "further commits")
+
+    await_commits()
+    (problem,) = preflight("--rollback-to=1.11", site.agent.process.pid, status=1)["PROBLEM"]
+    assert "task 'db'" in problem and "--volume_gid_range" in problem
+
+    groups = {"volume_gid_range": "[9000-9100]"}
+    site.replace("ours", **groups)
+    preflight("--rollback-to=1.11", site.agent.process.pid, status=0)
+    site.replace("upstream", **groups)
+    await_commits()
+
+    end_all(site, batch, ["db"])
+    start(batch, "db-2", command=commits, create=False, **launch)
+    running(batch, "db-2")
+    await_commits()
+
+
+@privileges.needs(privileges.USERS)
 def test_a_rollback_warns_of_a_closed_volume_until_its_remedy_is_run(daemons):
     site = OwnCluster(daemons, resources=RESOURCES)
+    site.agent.directory.chmod(0o755)
     batch = Batch(site.master.address, "db")
     batch.accept(lambda _: [{"type": "CREATE", "create": {"volumes": [volume("unused")]}}])
-    start(batch, "linked", [volume("linked")])
+    start(batch, "linked", [volume("linked")], user="nobody")
     running(batch, "linked")
 
     def closed(*options):
         warnings = preflight(*options, site.agent.process.pid, status=0)["warning"]
-        return [text for text in warnings if "is closed to other users" in text]
+        return [text for text in warnings if "are closed to other users" in text]
 
     assert closed() == []
     for target in ("1.11", "0.10"):
         (warning,) = closed(f"--rollback-to={target}")
-        assert "volume 'linked'" in warning
+        assert "1 persistent volume(s)" in warning
 
     subprocess.run(warning.split("`")[1], shell=True, check=True)
     assert directory_of(site, "linked").stat().st_mode & 0o7777 == 0o755

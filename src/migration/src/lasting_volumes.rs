@@ -33,6 +33,7 @@ pub use self::agent::{Agent, Isolators, LAST_THAT_RUNS_WITHOUT, Local, Origin};
 pub use self::group::{Group, Launch, ended, groups};
 pub use self::obstacle::Obstacle;
 pub use self::skipped::{Cause, Skipped};
+pub use self::users::SHARE_BY_GROUP;
 use crate::workload::{Volume, is_within};
 
 const RUNBOOK: &str = "see docs/runbooks/volume-data.md";
@@ -66,7 +67,14 @@ impl Wanted {
         Wanted::persistent(&volume.id, &volume.path)
     }
 
-    fn is(&self, verb: &str) -> String {
+    /// A `text` about this volume, without what tells it from other volumes.
+    pub fn generalize(&self, text: &str) -> String {
+        let place = format!(" at '{}'", self.path.escape_debug());
+        text.replacen(&self.name, "A volume", 1)
+            .replacen(&place, "", 1)
+    }
+
+    pub fn is(&self, verb: &str) -> String {
         format!("{} {verb} at '{}'", self.name, self.path.escape_debug())
     }
 }
@@ -86,6 +94,7 @@ pub struct Lack {
 pub struct Concern {
     /// Its stable name in the plan.
     pub cause: &'static str,
+    pub volume: Wanted,
     pub text: String,
 }
 
@@ -102,6 +111,7 @@ impl Concern {
         );
         Concern {
             cause: "volume_skipped",
+            volume: lack.volume.clone(),
             text,
         }
     }
@@ -127,7 +137,12 @@ impl Concern {
             saving.unwrap_or_default(),
             why.remedy()
         );
-        Concern { cause, text }
+        let volume = volume.clone();
+        Concern {
+            cause,
+            volume,
+            text,
+        }
     }
 }
 
@@ -139,6 +154,9 @@ impl Launch<'_> {
             false => Vec::new(),
         };
 
+        // A reader has nothing to save.
+        lacks.retain(|lack| !read_only::is_only_read(self, &lack.volume));
+
         let mut concerns = Vec::new();
         for (volume, obstacle) in self.refused(self.agent.next) {
             let lack = lacks.iter().find(|lack| lack.volume == volume);
@@ -149,6 +167,9 @@ impl Launch<'_> {
 
         concerns.extend(lacks.iter().map(Concern::skipped));
         concerns.extend(users::unwritable(self));
+        if !self.agent.running.parent_volumes {
+            concerns.extend(self.unwritable_scratch());
+        }
         concerns.extend(read_only::protected(self));
         concerns
     }

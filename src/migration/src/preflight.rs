@@ -96,6 +96,9 @@ struct Report {
     ending_tasks: Vec<tasks::Ending>,
     /// How many checks were not made.
     skipped: Cell<usize>,
+    /// How many warnings concern a rollback.
+    rollback_warnings: Cell<usize>,
+    tasks_with_volume_warnings: usize,
 }
 
 impl Report {
@@ -104,7 +107,10 @@ impl Report {
     }
 
     fn warn(&self, text: impl std::fmt::Display) {
-        self.line("warning ", &text.to_string());
+        let text = text.to_string();
+        let of_rollback = usize::from(text.starts_with("rollback: "));
+        self.rollback_warnings.update(|count| count + of_rollback);
+        self.line("warning ", &text);
     }
 
     /// `what` names the check, and says why it was not made.
@@ -253,11 +259,24 @@ fn conclude(report: &Report, rollback_to: Option<Release>) -> ExitCode {
             if !report.ending_tasks.is_empty() {
                 say("The restart would end tasks: see the warnings.");
             }
-            if let Some(target) = rollback_to {
+            if let count @ 1.. = report.tasks_with_volume_warnings {
                 say(&format!(
-                    "No obstacle to a rollback to {} was found.",
-                    target.name()
+                    "{count} task(s) need your attention before their next launch: see the \
+                     warnings about their volumes."
                 ));
+            }
+            match (
+                rollback_to.map(Release::name),
+                report.rollback_warnings.get(),
+            ) {
+                (Some(target), 0) => {
+                    say(&format!("No obstacle to a rollback to {target} was found."))
+                }
+                (Some(target), count) => say(&format!(
+                    "Before a rollback to {target}, act on the {count} warning(s) marked \
+                     'rollback:'."
+                )),
+                (None, _) => {}
             }
             if let count @ 1.. = report.skipped.get() {
                 say(&format!(

@@ -30,6 +30,7 @@ pub struct Workload {
 pub struct Task {
     #[serde(rename = "task_id", deserialize_with = "id")]
     pub id: String,
+    pub name: String,
     #[serde(deserialize_with = "id")]
     pub framework_id: String,
     #[serde(alias = "slave_id", deserialize_with = "id")]
@@ -101,6 +102,15 @@ impl Volume {
 }
 
 impl Task {
+    /// What its replicas have in common. Marathon names a pod's task after its container, and
+    /// starts the ID with the pod's name.
+    pub fn service(&self) -> &str {
+        let of_marathon = self.id.split_once(".instance-");
+        of_marathon.map_or(client::model::name_or(&self.name, &self.id), |parts| {
+            parts.0
+        })
+    }
+
     /// `None` for a task with a command of its own.
     pub fn executor_key(&self) -> Option<ExecutorKey> {
         let (agent, framework) = (self.agent_id.clone(), self.framework_id.clone());

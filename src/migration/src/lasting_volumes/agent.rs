@@ -107,6 +107,8 @@ pub struct Agent {
     /// The guard `lasting_volumes` is on.
     pub is_guarded: bool,
     pub switches_user: bool,
+    /// It has `--volume_gid_range`.
+    pub has_volume_groups: bool,
     /// It has `--docker_mesos_image`.
     pub has_mesos_image: bool,
     /// It has `--docker_unprivileged`.
@@ -125,6 +127,7 @@ impl Default for Agent {
             sandbox_directory: "/mnt/mesos/sandbox".to_owned(),
             is_guarded: true,
             switches_user: true,
+            has_volume_groups: false,
             has_mesos_image: false,
             is_docker_unprivileged: false,
             local: None,

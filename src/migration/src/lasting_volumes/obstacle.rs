@@ -49,6 +49,10 @@ impl Obstacle {
             Self::MesosImage => {
                 "Use a plain name, and map it with a volume that has that host_path"
             }
+            Self::Isolator("filesystem/linux") => {
+                "Add that isolator to --isolation, with --volume_gid_range if a task in any pod \
+                 has another user than its executor, or remove the volume"
+            }
             Self::Isolator(_) => "Add that isolator to --isolation, or remove the volume",
             Self::Indirect => "Give the task that other volume directly at this path",
             Self::CsiInDocker => "Use the Mesos containerizer, or a Docker volume driver",

@@ -1,13 +1,13 @@
 //! The volumes with the mode RO that a task can write to now, and cannot after its next launch.
 //!
 //! Apache Mesos and releases up to 0.10.0 ignore that mode without `filesystem/linux`, and for a
-//! host path that is mapped to itself.
+//! host path that is mapped to itself. 0.11.0 ignores it if that path contains another volume.
 
 use serde_json::Value;
 
 use super::group::has_image;
 use super::{Concern, Launch, Origin, Wanted};
-use crate::workload::elements;
+use crate::workload::{elements, is_within};
 
 /// The persistent ones. A custom executor's stay writable.
 fn persistent(launch: &Launch<'_>) -> Vec<Wanted> {
@@ -27,6 +27,22 @@ fn persistent(launch: &Launch<'_>) -> Vec<Wanted> {
     found
 }
 
+/// Whether `wanted` is a persistent volume that the task has only in the mode RO.
+pub fn is_only_read(launch: &Launch<'_>, wanted: &Wanted) -> bool {
+    let mut all = launch
+        .task_volumes()
+        .iter()
+        .chain(launch.group.executor_volumes());
+    all.find(|one| Wanted::of(one).name == wanted.name)
+        .is_some_and(|volume| {
+            let entrances = launch.nested.iter().flat_map(|one| volume.entrances(one));
+            let modes = Vec::from_iter(entrances.map(|one| &one["mode"]));
+            let is_own = launch.task_volumes().contains(volume);
+            !volume.is_writable
+                || (!is_own && !modes.is_empty() && modes.iter().all(|it| *it == "RO"))
+        })
+}
+
 /// The source and the path of each host volume with the mode RO.
 fn of_host(container: &Value) -> impl Iterator<Item = (&str, &str)> {
     let volumes = elements(&container["volumes"]).filter(|one| one["mode"] == "RO");
@@ -37,24 +53,32 @@ fn of_host(container: &Value) -> impl Iterator<Item = (&str, &str)> {
     })
 }
 
+fn has_inner_volume(container: &Value, path: &str) -> bool {
+    let paths = elements(&container["volumes"]).filter_map(|one| one["container_path"].as_str());
+    paths.filter(|other| is_within(other, path)).count() > 1
+}
+
 pub fn protected(launch: &Launch<'_>) -> Vec<Concern> {
-    if launch.agent.origin == Origin::Current || launch.is_docker() {
+    if launch.is_docker() {
         return Vec::new();
     }
 
+    let (container, is_older) = (launch.container(), launch.agent.origin != Origin::Current);
     let wanted = |(source, path)| Wanted::new("Host path", source, path);
     let mut volumes = Vec::new();
-    if !launch.agent.running.mounts {
+    if launch.agent.running.mounts && !has_image(container) {
+        let to_itself = of_host(container).filter(|(source, path)| source == path);
+        let ignored = to_itself.filter(|(_, path)| is_older || has_inner_volume(container, path));
+        volumes.extend(ignored.map(wanted));
+    } else if !launch.agent.running.mounts && is_older {
         volumes.extend(persistent(launch));
         // Of the isolators that link persistent volumes, only `filesystem/shared` accepts these.
         volumes.extend(of_host(launch.outer).map(wanted));
-    } else if !has_image(launch.container()) {
-        let to_itself = of_host(launch.container()).filter(|(source, path)| source == path);
-        volumes.extend(to_itself.map(wanted));
     }
 
     let concerns = volumes.iter().map(|volume| Concern {
         cause: "read_only_volume",
+        volume: volume.clone(),
         text: format!(
             "{} from the next launch, as its mode says. If the task writes there, give it the mode \
              RW",

@@ -461,3 +461,48 @@ fn a_drivers_volume_must_not_cover_one_of_the_host() {
     assert_eq!(refused(&agent, &of("a/b")), ["a/b OtherVolume"]);
     assert_eq!(refused(&agent, &of("ab")), NOTHING);
 }
+
+#[test]
+fn a_reader_is_not_told_to_save_its_writes() {
+    let mut entrance = parent("data", "seen");
+    entrance["mode"] = json!("RO");
+    let apache = agent(Origin::Apache, "posix/cpu");
+    let of = |volumes: &[Value]| causes(&apache, &pod(&[disk("a", "data")], mesos(volumes)));
+
+    assert_eq!(of(std::slice::from_ref(&entrance)), ["read_only_volume"]);
+    assert!(of(&[entrance, parent("data/out", "out")]).contains(&"volume_skipped"));
+}
+
+#[test]
+fn an_added_isolator_takes_an_ephemeral_volume_from_another_user_unless_it_gets_a_group() {
+    let of = |user: &str, has_volume_groups| {
+        let mut member = task("e", &[], mesos(&[parent("volumes/v", "out")]));
+        member["user"] = json!(user);
+        let pod = Workload::example(json!([member]), &[executor("DEFAULT", &[], Value::Null)]);
+        let repaired = Agent {
+            next: linux().next,
+            has_volume_groups,
+            ..posix()
+        };
+        assert_eq!(causes(&posix(), &pod), NOTHING);
+        causes(&repaired, &pod)
+    };
+    assert_eq!(of("db", false), ["pod_users"]);
+    assert_eq!(of("db", true), NOTHING);
+    assert_eq!(of("root", false), NOTHING);
+}
+
+#[test]
+fn a_read_only_path_around_another_volume_concerns_every_release() {
+    let mut outer = mapped("/srv", "/srv");
+    outer["mode"] = json!("RO");
+    let current = agent(Origin::Current, "filesystem/linux");
+    let of = |path| {
+        causes(
+            &current,
+            &command(&[], mesos(&[outer.clone(), mapped("/x", path)])),
+        )
+    };
+    assert_eq!(of("/srv/logs"), ["read_only_volume"]);
+    assert_eq!(of("/logs"), NOTHING);
+}

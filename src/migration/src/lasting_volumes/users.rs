@@ -6,7 +6,11 @@
 use serde_json::Value;
 
 use super::{Concern, Isolators, Lack, Launch, Wanted};
-use crate::workload::{Task, Volume};
+use crate::workload::{Task, Volume, elements};
+
+/// What an agent needs so that all users of a pod can write to its volumes, also on Apache Mesos.
+pub const SHARE_BY_GROUP: &str =
+    "give the agent filesystem/linux, volume/sandbox_path and --volume_gid_range";
 
 const LEFT_OUT: &str = "it was empty when a release before 0.11.0 started its task";
 
@@ -20,9 +24,7 @@ fn closed<'a>(launch: &'a Launch<'_>, isolators: Isolators) -> Vec<(&'a Volume, 
     let (Some(task), Some(container)) = (launch.task, &launch.nested) else {
         return Vec::new();
     };
-    let user = user_of(launch, task);
-    let is_other = launch.agent.switches_user && user != "root" && user != launch.group.user;
-    if isolators.parent_volumes || !is_other {
+    if isolators.parent_volumes || !launch.has_other_user() {
         return Vec::new();
     }
 
@@ -65,16 +67,74 @@ pub fn unwritable(launch: &Launch<'_>) -> Vec<Concern> {
             false => return None,
         };
 
-        let text = format!(
-            "{} at the next launch, because its task's user is not its executor's, and {reason}. \
-             If the task only reads, use the mode RO. Otherwise give the pod one user, or give the \
-             agent filesystem/linux, volume/sandbox_path and --volume_gid_range",
-            Wanted::persistent(&volume.id, path).is("may not be writable")
-        );
-        Some(Concern {
-            cause: "pod_users",
-            text,
-        })
+        Some(concern(Wanted::persistent(&volume.id, path), reason))
     });
     concerns.collect()
+}
+
+fn concern(volume: Wanted, reason: &str) -> Concern {
+    let text = format!(
+        "{} at the next launch, because its task's user is not its executor's, and {reason}. If \
+         the task only reads, use the mode RO. Otherwise give the pod one user, or \
+         {SHARE_BY_GROUP}",
+        volume.is("may not be writable")
+    );
+    Concern {
+        cause: "pod_users",
+        volume,
+        text,
+    }
+}
+
+impl Launch<'_> {
+    /// Whether it is a pod's task that runs neither as root nor as its executor's user.
+    fn has_other_user(&self) -> bool {
+        let user = self.task.map(|task| user_of(self, task));
+        let is_other = user.is_some_and(|user| user != "root" && user != self.group.user);
+        self.nested.is_some() && self.agent.switches_user && is_other
+    }
+
+    /// The same, on an agent that does not let the task join the groups of its volumes.
+    fn needs_group(&self) -> bool {
+        self.has_other_user() && !(self.agent.next.mounts && self.agent.has_volume_groups)
+    }
+
+    /// The exclusive volumes that an agent of this release can give to the task's user, but that
+    /// Apache Mesos keeps for the executor's. Each has its path in the task's sandbox.
+    pub fn handed_over(&self) -> Vec<(&Volume, &str)> {
+        let Some(container) = self.nested.as_ref().filter(|_| self.needs_group()) else {
+            return Vec::new();
+        };
+        let of_executor = self.group.executor_volumes().iter();
+        let of_executor = of_executor.filter_map(|one| Some((one, written_at(one, container)?)));
+        let own = self.task_volumes().iter().map(|one| (one, &*one.path));
+        let all = of_executor.chain(own);
+        all.filter(|(one, _)| one.is_writable && !one.is_shared)
+            .collect()
+    }
+
+    /// The directories of the executor's sandbox that `volume/sandbox_path` gives to the task,
+    /// although its user may not write there. Without that isolator, it writes to its own sandbox.
+    pub fn unwritable_scratch(&self) -> Vec<Concern> {
+        let is_concerned = self.agent.next.parent_volumes && self.needs_group();
+        let Some(container) = self.nested.as_ref().filter(|_| is_concerned) else {
+            return Vec::new();
+        };
+        let persistent = self
+            .group
+            .volumes()
+            .flat_map(|one| one.entrances(container));
+        let persistent = Vec::from_iter(persistent);
+
+        let written = elements(&container["volumes"]).filter(|one| one["mode"] != "RO");
+        let scratch = written.filter(|one| !persistent.contains(one));
+        let wanted = scratch.filter_map(|one| {
+            let source =
+                Some(&one["source"]["sandbox_path"]).filter(|it| it["type"] == "PARENT")?;
+            let (name, path) = (source["path"].as_str()?, one["container_path"].as_str()?);
+            Some(Wanted::new("PARENT path", name, path))
+        });
+        let reason = "volume/sandbox_path gives it a directory of that executor";
+        wanted.map(|volume| concern(volume, reason)).collect()
+    }
 }

@@ -1,12 +1,16 @@
 //! The tasks whose next launch fails for a volume, or starts without their data, after a switch, an
 //! upgrade or a rollback. The rule is in [`crate::lasting_volumes`].
 //!
-//! All of these are warnings, because no running task ends.
+//! Before a switch these are warnings, because no running task ends, and no launch loses data
+//! without an error. After a rollback one does, so there they are problems.
 
 mod anonymous;
+mod lines;
 mod rollback;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 
 use agent::flags::AgentFlags;
 use agent_core::recovered::{RecoveredSlave, RecoveredState};
@@ -15,8 +19,9 @@ use daemon::forks::Daemon;
 use guards::Guard;
 use proto::mesos::Resource;
 use serde_json::Value;
-use stout::Release;
+use stout::{Release, Version};
 
+use self::lines::{Finding, Owner};
 use super::executors::{Executors, Key};
 use super::settings::Settings;
 use super::tasks::agent_id;
@@ -57,6 +62,16 @@ impl Site<'_> {
         groups.flat_map(|group| group.launches(&self.agent))
     }
 
+    /// The directory of each persistent volume.
+    fn directories(&self) -> impl Iterator<Item = (&Volume, PathBuf)> {
+        self.created.iter().filter_map(|(volume, resource)| {
+            Some((
+                volume,
+                containerizer::volume_path(&self.config.work_dir, resource)?,
+            ))
+        })
+    }
+
     /// The persistent volumes that no known task or executor has.
     fn idle_volumes(&self) -> Vec<&Volume> {
         let used = self.groups.iter().flat_map(Group::volumes);
@@ -66,36 +81,19 @@ impl Site<'_> {
     }
 }
 
-/// A task, or an executor whose tasks are unknown.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Owner {
-    framework_id: String,
-    name: String,
-}
+/// The bits of a directory's mode by which an agent knows that it has closed a volume.
+const CLOSED_MASK: u32 = 0o4057;
+const CLOSED: u32 = 0o4050;
 
-impl Owner {
-    fn new(framework_id: &str, kind: &str, id: &str) -> Owner {
-        Owner {
-            framework_id: framework_id.to_owned(),
-            name: format!("{kind} '{}'", id.escape_debug()),
-        }
-    }
-
-    fn of(launch: &Launch<'_>) -> Owner {
-        let group = launch.group;
-        match launch.task {
-            Some(task) => Owner::new(group.framework_id, "task", &task.id),
-            None => Owner::new(group.framework_id, "executor", group.executor_id),
-        }
-    }
-}
+/// The last release that closes the volumes of root's tasks, and no directory of a role.
+const LAST_THAT_CLOSES_FOR_ROOT: Release = Release::Own(11);
 
 pub async fn check(
     flags: &AgentFlags,
     config: &Config,
     predecessor: Predecessor<'_>,
     rollback_to: Option<Release>,
-    report: &Report,
+    report: &mut Report,
 ) {
     let Some(stored) = &predecessor.found.slave else {
         return;
@@ -132,8 +130,10 @@ pub async fn check(
         return rollback::check(&site, target, report);
     }
 
+    let mut build = Build::Unknown;
     if let Some(address) = predecessor.answered {
-        site.agent.origin = origin(address, predecessor.build).await;
+        build = with_release(address, predecessor.build).await;
+        site.agent.origin = Origin::of(&build);
 
         // The operator may already have added isolators that the running tasks lack.
         if let Some(isolation) = running_isolation(address, predecessor.local).await {
@@ -141,16 +141,22 @@ pub async fn check(
         }
     }
     warn_before_switch(&site, report);
-    tell_of_closing(&site, flags, report);
+    if !is_later_than(&build, LAST_THAT_CLOSES_FOR_ROOT) {
+        tell_of_closing(&site, flags, report);
+    }
 }
 
-fn warn_before_switch(site: &Site<'_>, report: &Report) {
-    let mut warnings = anonymous::before_switch(site, report);
+fn warn_before_switch(site: &Site<'_>, report: &mut Report) {
+    let in_docker = anonymous::before_switch(site, report).into_iter();
+    let mut findings = Vec::from_iter(in_docker.map(Finding::from));
     for launch in site.launches() {
         let concerns = launch.concerns().into_iter();
-        warnings.extend(concerns.map(|concern| (Owner::of(&launch), concern.text)));
+        findings.extend(concerns.map(|one| Finding::of(&launch, one.volume, one.text)));
     }
-    warn_of_owners("", warnings, report);
+    report.tasks_with_volume_warnings = lines::count_owners(&findings);
+    for line in lines::of(findings, report) {
+        report.warn(line);
+    }
 
     // An operator may stop the database before the check.
     for volume in site.idle_volumes() {
@@ -170,40 +176,51 @@ fn tell_of_closing(site: &Site<'_>, flags: &AgentFlags, report: &Report) {
     let names = flags.security.disabled_guards.as_deref();
     let disabled = guards::parse(names.unwrap_or_default());
     let is_off = disabled.is_ok_and(|all| all.contains(&Guard::PrivateDirectories));
-    if is_off || site.agent.origin == Origin::Current {
+    if is_off {
         return;
     }
 
     let links = site.config.has_mesos() && !site.agent.next.mounts;
     let has_exclusive = site.created.iter().any(|(volume, _)| !volume.is_shared);
-    if links && has_exclusive {
+    if links && has_exclusive && site.agent.origin != Origin::Current {
         report.warn(
-            "new persistent volumes will be closed to other users than root and their tasks'. If \
-             a backup or a task's second user needs one, open it with `chmod 00755`",
+            "the new persistent volumes of tasks that do not run as root will be closed to other \
+             users. If a backup needs one, open it with `chmod 00755`",
         );
+    }
+    if links && site.config.docker.is_some() && !site.created.is_empty() {
+        report.warn(
+            "the persistent volumes of a new role will be closed to all but root while only Docker \
+             tasks use them. If a backup needs them, run `chmod 04755` on volumes/roles/ROLE",
+        );
+    }
+
+    let is_reopened = |path: &Path| {
+        let found = path.metadata();
+        found.is_ok_and(|it| it.uid() == 0 && it.mode() & (CLOSED_MASK | 0o020) == CLOSED)
+    };
+    let reopened = site.directories().map(|(_, path)| path);
+    let reopened = Vec::from_iter(reopened.filter(|path| is_reopened(path)));
+    if !reopened.is_empty() {
+        report.warn(format!(
+            "a root task's next launch opens {} closed persistent volume(s) to other users, so \
+             that the task can switch its user. To keep them closed, run {}",
+            reopened.len(),
+            chmod("00750", &reopened)
+        ));
     }
 }
 
-/// One line for each text and framework, with all of its tasks.
-fn warn_of_owners(prefix: &str, warnings: Vec<(Owner, String)>, report: &Report) {
-    let mut lines: BTreeMap<_, BTreeSet<String>> = BTreeMap::new();
-    for (owner, text) in warnings {
-        let names = lines.entry((owner.framework_id, text)).or_default();
-        names.insert(owner.name);
-    }
-
-    for ((framework_id, text), names) in lines {
-        let (names, framework) = (
-            Vec::from_iter(names).join(", "),
-            framework_id.escape_debug(),
-        );
-        report.warn(format!("{prefix}{names} of framework {framework}: {text}"));
-    }
+/// The command, as a warning shows it. The path of a role such as `eng/db` has a space.
+fn chmod(mode: &str, paths: &[PathBuf]) -> String {
+    let quote = |path: &PathBuf| cli::mesos::output::shell_word(&path.to_string_lossy());
+    let paths = Vec::from_iter(paths.iter().map(quote)).join(" ");
+    cli::mesos::output::escaped(&format!("`chmod {mode} {paths}`"))
 }
 
 fn tell_of_hidden(site: &Site<'_>, report: &Report) {
     let names = site.hidden.iter();
-    let names = names.map(|(framework_id, id)| Owner::new(framework_id, "executor", id).name);
+    let names = names.map(|(_, id)| format!("executor '{}'", id.escape_debug()));
 
     if !site.hidden.is_empty() {
         report.not_checked(format!(
@@ -229,6 +246,7 @@ fn settings(flags: &AgentFlags, config: &Config, created: &[(Volume, &Resource)]
         sandbox_directory: config.sandbox_directory.to_string_lossy().into_owned(),
         is_guarded: Agent::is_guarded_with(flags.security.disabled_guards.as_deref()),
         switches_user: flags.executors.switch_user,
+        has_volume_groups: config.volume_groups.is_some(),
         has_mesos_image: docker.is_some_and(|docker| docker.mesos_image.is_some()),
         is_docker_unprivileged: docker.is_some_and(|docker| docker.unprivileged),
         local: Some(Local {
@@ -250,13 +268,24 @@ fn in_own_container(config: &Config, all: &[(Volume, &Resource)]) -> BTreeSet<(S
     keys.collect()
 }
 
-async fn origin(address: &str, build: &Build) -> Origin {
+async fn with_release(address: &str, build: &Build) -> Build {
     let mut build = build.clone();
     if let Build::Ours { release, .. } = &mut build {
         let server = peers::server(Daemon::Agent, address);
         *release = peers::ask(build::release(server)).await.flatten();
     }
-    Origin::of(&build)
+    build
+}
+
+fn is_later_than(build: &Build, last: Release) -> bool {
+    let Build::Ours {
+        release: Some(release),
+        ..
+    } = build
+    else {
+        return false;
+    };
+    Version::parse(release).is_ok_and(|it| it.major > 0 || Release::Own(it.minor) > last)
 }
 
 /// The `--isolation` of the running agent. If that wants a password, its process shows the flag.

@@ -1,18 +1,27 @@
-//! The volumes that new tasks would not get, or could not use, under an earlier release.
+//! The volumes that tasks would not get, or could not use, under an earlier release.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 
 use stout::Release;
 
-use super::{Owner, Report, Site, anonymous, tell_of_hidden, warn_of_owners};
-use crate::lasting_volumes::{Cause, LAST_THAT_RUNS_WITHOUT, Skipped};
+use super::lines::{self, Finding};
+use super::{
+    CLOSED, CLOSED_MASK, LAST_THAT_CLOSES_FOR_ROOT, Report, Site, anonymous, chmod, tell_of_hidden,
+};
+use crate::lasting_volumes::{
+    Cause, LAST_THAT_RUNS_WITHOUT, Launch, SHARE_BY_GROUP, Skipped, Wanted,
+};
+use crate::workload::Volume;
 
-/// The bits of a directory's mode by which an agent knows that it has closed a volume.
-const CLOSED_MASK: u32 = 0o4057;
-const CLOSED: u32 = 0o4050;
+/// The mode of a role's directory that is closed for its Docker tasks.
+const CLOSED_ROLE: u32 = 0o4700;
 
-pub fn check(site: &Site<'_>, target: Release, report: &Report) {
+pub fn check(site: &Site<'_>, target: Release, report: &mut Report) {
+    if target <= LAST_THAT_CLOSES_FOR_ROOT {
+        warn_of_closed_roles(site, target, report);
+    }
     if target > LAST_THAT_RUNS_WITHOUT {
         return;
     }
@@ -20,70 +29,149 @@ pub fn check(site: &Site<'_>, target: Release, report: &Report) {
     if !site.idle_volumes().is_empty() {
         tell_of_hidden(site, report);
     }
-    if !target.is_own() {
-        warn_of_skipped(site, target, report);
+    let in_docker = anonymous::before_rollback(site, target, report).into_iter();
+    let mut problems = Vec::from_iter(in_docker.map(Finding::from));
+    let mut warnings = Vec::new();
+    for launch in site.launches() {
+        let lost = lost(site, &launch, target).into_iter();
+        problems.extend(lost.map(|(volume, text)| Finding::of(&launch, volume, text)));
+
+        // The remedy for a pod's persistent volume can take another pod's ephemeral one.
+        let scratch = launch.unwritable_scratch().into_iter();
+        warnings.extend(scratch.map(|one| Finding::of(&launch, one.volume, one.text)));
     }
-    warn_of_docker(site, target, report);
+    for line in lines::of(problems, report) {
+        report.problem(format!("rollback: {line}"));
+    }
+    for line in lines::of(warnings, report) {
+        report.warn(format!("rollback: {line}"));
+    }
+
+    if !target.is_own() {
+        tell_of_idle(site, target, report);
+    }
     warn_of_closed(site, target, report);
 }
 
-fn warn_of_skipped(site: &Site<'_>, target: Release, report: &Report) {
-    let used = site.launches().flat_map(|launch| launch.skipped());
-    // An operator may stop the database before the check.
-    let created = site.created.iter();
-    let skipped = used.chain(created.filter_map(|(volume, _)| Skipped::by_path(volume)));
+/// The volumes that a task would lose, each with the cause and the remedy.
+fn lost(site: &Site<'_>, launch: &Launch<'_>, target: Release) -> Vec<(Wanted, String)> {
+    let mut lost = Vec::new();
+    for (volume, path) in launch.handed_over() {
+        // On Apache Mesos, a link leads through the executor's sandbox, which keeps the user out.
+        let is_unreachable = !target.is_own() && !site.agent.next.mounts;
+        if is_unreachable || is_taken_back(site, launch, volume) {
+            let volume = Wanted::persistent(&volume.id, path);
+            let text = format!(
+                "{} under {}, because its task's user is not its executor's: first \
+                 {SHARE_BY_GROUP}, or give the pod and the volume's files one user",
+                volume.is("would not be writable"),
+                target.name()
+            );
+            lost.push((volume, text));
+        }
+    }
 
-    let skipped: BTreeSet<_> = skipped.map(|one| (one.id, one.path, one.cause)).collect();
-    for (id, path, cause) in skipped {
-        let remedy = match cause {
-            Cause::ExecutorInDocker => "first move its custom executor out of Docker",
-            Cause::Path => "first change its container_path to a name without '/'",
-            Cause::NoParentVolumes => "add volume/sandbox_path to --isolation",
-            Cause::SamePath => "first give each volume of its executor its own path",
-        };
+    for skipped in launch.skipped().iter().filter(|_| !target.is_own()) {
+        let (volume, text) = not_mounted(skipped, target);
+        // The remedy above also adds that isolator.
+        let is_named = lost.iter().any(|(other, _)| *other == volume);
+        if !is_named || skipped.cause != Cause::NoParentVolumes {
+            lost.push((volume, text));
+        }
+    }
+
+    for volume in launch.docker_host_paths() {
+        let remedy = "first give that path as the volume's host_path, not as a source HOST_PATH";
+        let text = runs_without(&volume, target, remedy);
+        lost.push((volume, text));
+    }
+    lost
+}
+
+/// Whether the earlier agent gives the volume's directory back to the executor's user. Apache Mesos
+/// does that at its start, while the task runs. An executor that runs as root takes nothing.
+fn is_taken_back(site: &Site<'_>, launch: &Launch<'_>, volume: &Volume) -> bool {
+    let group = launch.group;
+    let sandbox = site.config.work_dir.join(format!(
+        "slaves/{}/frameworks/{}/executors/{}/runs/latest",
+        site.agent_id, group.framework_id, group.executor_id
+    ));
+    let owner = |path: &Path| path.metadata().map(|found| found.uid()).ok();
+    let Some(executor @ 1..) = owner(&sandbox) else {
+        return false;
+    };
+
+    let mut directories = site.directories().filter(|(one, _)| is_same(one, volume));
+    directories.any(|(_, directory)| owner(&directory) != Some(executor))
+}
+
+fn is_same(one: &Volume, other: &Volume) -> bool {
+    one.id == other.id && one.disk_root == other.disk_root
+}
+
+fn runs_without(volume: &Wanted, target: Release, remedy: &str) -> String {
+    format!(
+        "{} by {}, so new tasks would run without its data: {remedy}",
+        volume.is("is not mounted"),
+        target.name()
+    )
+}
+
+fn not_mounted(skipped: &Skipped, target: Release) -> (Wanted, String) {
+    let remedy = match skipped.cause {
+        Cause::ExecutorInDocker => "first move its custom executor out of Docker",
+        Cause::Path => "first change its container_path to a name without '/'",
+        Cause::NoParentVolumes => "add volume/sandbox_path to --isolation",
+        Cause::SamePath => "first give each volume of its executor its own path",
+    };
+    let volume = Wanted::persistent(&skipped.id, &skipped.path);
+    let text = runs_without(&volume, target, remedy);
+    (volume, text)
+}
+
+/// An operator may stop the database before the check. Its next task may have another path than
+/// the one that the volume was created with, so this is no problem.
+fn tell_of_idle(site: &Site<'_>, target: Release, report: &Report) {
+    for skipped in site.idle_volumes().into_iter().filter_map(Skipped::by_path) {
+        let (_, text) = not_mounted(&skipped, target);
+        report.warn(format!("rollback: no task has this volume now. {text}"));
+    }
+}
+
+/// Only a later release opens such a directory again, for a container whose user is not its owner.
+fn warn_of_closed(site: &Site<'_>, target: Release, report: &Report) {
+    let is_closed = |path: &PathBuf| {
+        path.metadata()
+            .is_ok_and(|it| it.mode() & CLOSED_MASK == CLOSED)
+    };
+    let closed = Vec::from_iter(site.directories().map(|(_, path)| path).filter(is_closed));
+    if !closed.is_empty() {
         report.warn(format!(
-            "rollback: {} does not mount the persistent volume '{}' at '{}', so new tasks \
-             would run without its data: {remedy}",
+            "rollback: {} persistent volume(s) are closed to other users, and {} does not open \
+             them: if other users or Docker tasks need them, run {}",
+            closed.len(),
             target.name(),
-            id.escape_debug(),
-            path.escape_debug()
+            chmod("00755", &closed)
         ));
     }
 }
 
-fn warn_of_docker(site: &Site<'_>, target: Release, report: &Report) {
-    let mut warnings = anonymous::before_rollback(site, target, report);
-    for launch in site.launches() {
-        warnings.extend(launch.docker_host_paths().iter().map(|volume| {
-            let text = format!(
-                "{} ignores the source HOST_PATH of the volume at '{}', so new tasks would run \
-                 without its data: first give that path as the volume's host_path",
-                target.name(),
-                volume.path.escape_debug()
-            );
-            (Owner::of(&launch), text)
-        }));
-    }
-    warn_of_owners("rollback: ", warnings, report);
-}
-
-/// Only this release opens such a directory again, for a container whose user is not its owner.
-fn warn_of_closed(site: &Site<'_>, target: Release, report: &Report) {
-    for (volume, resource) in &site.created {
-        let Some(directory) = containerizer::volume_path(&site.config.work_dir, resource) else {
-            continue;
-        };
-        let found = directory.metadata();
-
-        if found.is_ok_and(|found| found.mode() & CLOSED_MASK == CLOSED) {
-            // The path of a role such as `eng/db` has a space.
-            let quoted = cli::mesos::output::shell_word(&directory.to_string_lossy());
-            report.warn(cli::mesos::output::escaped(&format!(
-                "rollback: the persistent volume '{}' is closed to other users, and {} does not \
-                 open it: if other users or Docker tasks need it, run `chmod 00755 {quoted}`",
-                volume.id,
-                target.name()
-            )));
-        }
+/// No link leads into such a directory yet, because the first one opens it.
+fn warn_of_closed_roles(site: &Site<'_>, target: Release, report: &Report) {
+    let roles = site.directories();
+    let roles = BTreeSet::from_iter(roles.filter_map(|(_, path)| Some(path.parent()?.to_owned())));
+    let is_closed = |path: &PathBuf| {
+        path.metadata()
+            .is_ok_and(|it| it.mode() & 0o7777 == CLOSED_ROLE)
+    };
+    let closed = Vec::from_iter(roles.into_iter().filter(is_closed));
+    if !closed.is_empty() {
+        report.warn(format!(
+            "rollback: the volumes of {} role(s) are closed to all but root and Docker, and {} \
+             does not open them: if other tasks of these roles will have volumes, run {}",
+            closed.len(),
+            target.name(),
+            chmod("04755", &closed)
+        ));
     }
 }

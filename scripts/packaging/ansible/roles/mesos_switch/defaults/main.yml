@@ -11,5 +11,6 @@ mesos_batches: [1, 10%]
 mesos_rack_attribute: rack
 mesos_ignore_plan_problems: false
 mesos_ignore_linked_work_dir: false
+mesos_ignore_volume_problems: false
 mesos_canary: false
 mesos_canary_options: []

@@ -9,6 +9,7 @@
 # DIRECTION is migrate or rollback, DAEMON master or agent, PACKAGE the path of a .deb or .rpm file, and SERVICE the daemon's systemd unit.
 # AGENT_SERVICE is the unit of the machine's agent, if it has one. A process is stable once it has run for STABLE_SECONDS.
 # If IGNORE_LINK is not empty, a symbolic link in --work_dir does not stop a rollback.
+# If IGNORE_VOLUMES is not empty, neither do tasks that would lose their volumes.
 set -eu
 export LC_ALL=C
 cache=${PACKAGE%/*}
@@ -16,6 +17,7 @@ preflight=$cache/mesos-preflight
 wrapper=$cache/mesos-init-wrapper
 # The problem with which Apache Mesos would empty the agent's mounted volumes.
 linked='--work_dir has a symbolic link'
+lost='rollback: .* of framework .*(without its data|would not be writable)'
 # The PID of the daemon that `switch` has started.
 started=$cache/$DAEMON.pid
 
@@ -252,8 +254,8 @@ run_preflight() {
   fi
   printf '%s\n' "$found"
   problems=$(printf '%s\n' "$found" | grep '^PROBLEM' || true)
-  if [ $status = 1 ] && [ -n "$problems" ] && ! printf '%s\n' "$problems" | grep -Evq "$1${IGNORE_LINK:+|$linked}"; then
-    echo "The playbook's order of steps solves these problems${IGNORE_LINK:+, or mesos_ignore_linked_work_dir accepts them}."
+  if [ $status = 1 ] && [ -n "$problems" ] && ! printf '%s\n' "$problems" | grep -Evq "$1${IGNORE_LINK:+|$linked}${IGNORE_VOLUMES:+|$lost}"; then
+    echo "The playbook's order of steps solves these problems${IGNORE_LINK:+, or mesos_ignore_linked_work_dir accepts them}${IGNORE_VOLUMES:+, or mesos_ignore_volume_problems does}."
   elif printf '%s\n' "$problems" | grep -q -e "$linked" && [ -z "${IGNORE_LINK:-}" ]; then
     fail_for_link "mesos-preflight does not let $SERVICE switch"
   elif [ $status != 0 ]; then

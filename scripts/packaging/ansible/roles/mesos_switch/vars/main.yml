@@ -6,6 +6,7 @@ switch_environment:
   DAEMON: "{{ switch_daemon }}"
   STABLE_SECONDS: "{{ mesos_stable_seconds | int }}"
   IGNORE_LINK: "{{ 'yes' if mesos_ignore_linked_work_dir | bool else '' }}"
+  IGNORE_VOLUMES: "{{ 'yes' if mesos_ignore_volume_problems | bool else '' }}"
   PACKAGE: "{{ switch_staged }}"
   SERVICE: "{{ mesos_master_service if switch_daemon == 'master' else mesos_agent_service }}"
   AGENT_SERVICE: "{{ mesos_agent_service if 'mesos_agents' in group_names else '' }}"
