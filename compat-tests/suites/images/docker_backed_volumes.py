@@ -1,6 +1,7 @@
 """An image's `VOLUME` below a Docker task's volume: the task keeps its rows there, or fails."""
 
 import base64
+import contextlib
 import re
 import subprocess
 
@@ -27,7 +28,7 @@ pytestmark = [
 ]
 FLAGS = {"containerizers": "docker,mesos", "docker_socket": dockerd.SOCKET}
 FLAGS |= {"docker_kill_orphans": "false"}  # several agents share the daemon
-IMAGE = "declares:1"
+IMAGE, SEEDED = "declares:1", "declares:2"
 ADD_ROW = "echo row >>/db/data/rows"
 COVERED = "the image declares a VOLUME there"
 #: While that file exists, Docker refuses the agent's calls that the file names. No registry exists.
@@ -42,20 +43,21 @@ fi
 
 @pytest.fixture(scope="module", autouse=True)
 def image(daemon):  # noqa: F811
-    """User 999 owns /db/data, which has the file `seed`."""
-    fill = "mkdir -p /db/data; echo image >/db/data/seed; chown -R 999 /db/data; chmod 700 /db/data"
-    dockerd.docker("run", "--name=filled", "--net=none", dockerd.IMAGE, "sh", "-c", fill)
-    dockerd.docker("commit", "--change=VOLUME /db/data", "filled", IMAGE)
-    dockerd.docker("rm", "filled")
+    """User 999 owns /db/data. It is empty in `IMAGE`, and has the file `seed` in `SEEDED`."""
+    make = "mkdir -p /db/data; chown 999:70 /db/data; chmod 2770 /db/data"
+    for name, command in ((IMAGE, make), (SEEDED, f"{make}; echo image >/db/data/seed")):
+        dockerd.docker("run", "--name=filled", "--net=none", dockerd.IMAGE, "sh", "-c", command)
+        dockerd.docker("commit", "--change=VOLUME /db/data", "filled", name)
+        dockerd.docker("rm", "filled")
 
 
 def mapping(source, path="/db", mode="RW"):
     return {"host_path": str(source), "container_path": path, "mode": mode}
 
 
-def declaring(*volumes, **parameters):
+def declaring(*volumes, image=IMAGE, **parameters):
     listed = [{"key": key, "value": value} for key, value in parameters.items()]
-    return container(volumes, image=IMAGE, parameters=listed)
+    return container(volumes, image=image, parameters=listed)
 
 
 def stderr(site, executor):
@@ -74,15 +76,49 @@ def refusal(site, info, *resources):
 @pytest.fixture(scope="module")
 def site(image):
     """Each case has volumes of its own."""
-    with agent_with_volumes("abcdefghi", **FLAGS, docker_remove_delay="1ms") as started:
+    with agent_with_volumes("abcdefghijkl", **FLAGS, docker_remove_delay="1ms") as started:
         yield started
 
 
-def test_a_scratch_volume_has_the_images_files_and_owner(site):
-    command = "cat /db/data/seed; stat -c %u:%a /db/data; touch /db/data/scratch"
-    output = site.run(command, declaring(mapping("data"), user="999"), resources=(volume("a"),))
-    assert output == "image\n999:700\n"
+def test_an_empty_directory_gets_the_images_owner_and_mode_and_one_with_files_keeps_its_own(site):
+    command = "stat -c %u:%g:%a /db/data; touch /db/data/rows; chmod 700 /db/data; chmod g-s /db/data"
+    info = declaring(mapping("data"), user="999")
+    outputs = [site.run(command, info, resources=(volume("a"),)) for _ in range(2)]
+    assert outputs == ["999:70:2770\n", "999:70:700\n"]
     assert not unmounted(site.agent.master)
+
+
+@pytest.mark.parametrize(
+    ("name", "path", "volumes"),
+    [
+        pytest.param("j", "state", [mapping("state")], id="mapped"),
+        pytest.param("k", "/db", [], id="absolute"),
+    ],
+)
+def test_an_image_with_files_fails_and_its_status_names_the_mapping_that_keeps_the_rows(
+    site, name, path, volumes
+):
+    disk, seeded = volume(name, path), declaring(*volumes, image=SEEDED)
+    assert "--disabled_guards=lasting_volumes" in refusal(site, seeded, disk)
+    assert not any(directory_of(site, name).iterdir())
+
+    site.run(ADD_ROW, declaring(*volumes), resources=(disk,))
+    message = refusal(site, seeded, disk)
+    assert f"{COVERED}, and has files in it" in message
+
+    pairs = re.findall(r"host_path '(.*?)' and container_path '(.*?)'", message)
+    renamed = re.findall(r"container_path to '(.*?)'", message) or [path]
+    advised = declaring(*volumes, *(mapping(*pair) for pair in pairs), image=SEEDED)
+    assert site.run("cat /db/data/*", advised, resources=(volume(name, *renamed),)) == "row\n"
+
+
+def test_the_advised_parameter_gives_a_task_the_files_of_its_image(site):
+    disk = volume("l")
+    message = refusal(site, declaring(mapping("data"), image=SEEDED), disk)
+    assert "parameter volume=/db/data " in message
+
+    info = declaring(mapping("data"), image=SEEDED, volume="/db/data")
+    assert site.run("cat /db/data/seed", info, resources=(disk,)) == "image\n"
 
 
 @pytest.mark.parametrize(
@@ -96,20 +132,19 @@ def test_a_scratch_volume_has_the_images_files_and_owner(site):
 )
 def test_rows_survive_a_relaunch_and_the_removal_of_all_containers(site, name, path, volumes, part):
     directory = directory_of(site, name) / part
-    command = f"{ADD_ROW}; rm -f /db/data/seed"
     others = set(dockerd.names())
     for _ in range(2):
-        site.run(command, declaring(*volumes), resources=(volume(name, path),))
+        site.run(ADD_ROW, declaring(*volumes), resources=(volume(name, path),))
 
     eventually(lambda: set(dockerd.names()) <= others, 60, "the agent has removed its containers")
     dockerd.docker("volume", "prune", "--force")
     assert {file.name: file.read_text() for file in directory.iterdir()} == {"rows": "row\nrow\n"}
 
 
-def test_an_unprivileged_task_gets_no_file_of_its_image_into_the_volume():
+def test_an_unprivileged_task_gets_the_directory_for_its_own_user():
     with agent_with_volumes("a", **FLAGS, docker_unprivileged="true") as own:
         own.run(ADD_ROW, declaring(), resources=(volume("a", "/db"),), user="nobody")
-        assert [file.name for file in (directory_of(own) / "data").iterdir()] == ["rows"]
+        assert (directory_of(own) / "data").owner() == "nobody"
 
 
 def test_a_link_in_the_volume_is_not_followed(site, tmp_path):
@@ -163,13 +198,44 @@ def test_nothing_is_backed_or_refused_below_a_read_only_mount(site, tmp_path):
 def test_a_covered_host_directory_or_driver_volume_fails_its_task(site, tmp_path):
     named = {"type": "DOCKER_VOLUME", "docker_volume": {"name": "pg", "driver": "local"}}
     host = {"type": "HOST_PATH", "host_path": {"path": str(tmp_path)}}
-    cases = [declaring(mapping(tmp_path)), declaring(volume=f"{tmp_path}:/db")]
-    for source in (named, host):
-        cases.append(declaring({"container_path": "/db", "mode": "RW", "source": source}))
+    of_driver, of_host = ({"container_path": "/db", "mode": "RW", "source": one} for one in (named, host))
 
-    for info in cases:
+    message = refusal(site, declaring(of_driver))
+    assert COVERED in message and "'/db/data'" in message and "exactly that path" in message
+    assert "--disabled_guards=lasting_volumes" in message
+
+    for info in (declaring(mapping(tmp_path)), declaring(volume=f"{tmp_path}:/db"), declaring(of_host)):
         message = refusal(site, info)
-        assert COVERED in message and "'/db/data'" in message and "exactly that path" in message
+        assert message.index("tmpfs=/db/data") < message.index(f"host_path '{tmp_path}/data'")
+        assert "unprotects databases on host directories" in message
+        assert "--disabled_guards=covered_host_paths" in message
+
+
+@contextlib.contextmanager
+def mounted(path, *how):
+    path.mkdir(parents=True)
+    subprocess.run(["mount", *how, path], check=True)
+    try:
+        yield path
+    finally:
+        subprocess.run(["umount", path], check=True)
+
+
+def test_a_volume_may_cover_a_host_path_that_is_itself_in_memory(site, tmp_path):
+    (tmp_path / "disk").mkdir()
+    with mounted(tmp_path / "run", "-t", "tmpfs", "none") as memory:
+        site.run(ADD_ROW, declaring(mapping(memory)))
+        with mounted(memory / "on-disk/data", "--bind", tmp_path / "disk"):
+            assert COVERED in refusal(site, declaring(mapping(memory / "on-disk")))
+
+    with mounted(tmp_path / "root/data", "-t", "tmpfs", "none"):
+        site.run(ADD_ROW, declaring(mapping(tmp_path / "root")))
+
+
+def test_the_guard_of_host_paths_switches_off_no_other_refusal(tmp_path):
+    with agent_with_volumes("a", **FLAGS, disabled_guards="covered_host_paths") as own:
+        own.run(ADD_ROW, declaring(mapping(tmp_path)))
+        assert COVERED in refusal(own, declaring(mapping("data"), image=SEEDED), volume())
 
 
 def test_a_volume_at_the_declared_path_or_around_it_spares_a_host_directory(site, tmp_path):

@@ -114,11 +114,11 @@ def test_of_two_tasks_with_one_image_the_one_whose_path_is_a_link_keeps_its_data
     site.node.reaches(site.launch("a", PLAIN), "TASK_FINISHED")
     assert site.rows("a").read_text() == "row\n"
 
-    # The second launch needs no probe.
+    # The first launch probes the link, and then the files behind it. The second needs no probe.
     for _ in range(2):
         site.node.reaches(site.launch("b", LINK), "TASK_FINISHED")
     assert site.rows("b").read_text() == "old\nrow\nrow\n"
-    assert site.probes() == 2
+    assert site.probes() == 3
 
 
 def test_a_new_image_with_the_same_name_is_probed_again(start):
@@ -139,7 +139,7 @@ def test_a_failed_probe_is_retried_and_not_remembered(start):
 
     site.node.reaches(site.launch("a", LINK), "TASK_FINISHED")
     assert site.rows("a").read_text() == "row\n"
-    assert site.probes() == 2 * ATTEMPTS
+    assert site.probes() == 2 * ATTEMPTS + 1  # and one for the VOLUME's files
 
 
 def test_a_probes_container_is_removed_when_docker_works_again(start, tmp_path):

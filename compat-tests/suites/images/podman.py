@@ -57,11 +57,15 @@ def test_a_task_on_the_bridge_is_reachable_at_its_address_and_its_mapped_port(ag
 def test_rows_are_kept_at_a_volume_of_the_image_also_behind_a_link(agent, client):
     socket = agent.agent.flags["docker_socket"]
     changes = ['VOLUME ["/db/data", "/var/lib/link"]']
-    dockerd.make_image("declares", changes=changes, socket=socket, empty=["db/data/seed", "db/other/"], links=[("var/lib/link", "/db/other")])
+    dockerd.make_image("declares", changes=changes, socket=socket, empty=["db/data/", "db/other/"], links=[("var/lib/link", "/db/other")])
     info = {"type": "DOCKER", "docker": {"image": "declares"}, "volumes": [{"host_path": "data", "container_path": "/db", "mode": "RW"}]}
 
     flags = {"containerizers": "docker", "docker": client, "docker_socket": socket, "docker_kill_orphans": "false"}
     with agent_with_volumes("a", **flags) as own:
         own.run("touch /db/data/1 /var/lib/link/2", info, resources=(volume(),))
         top = directory_of(own)
-        assert {str(path.relative_to(top)) for path in top.glob("*/*")} == {"data/seed", "data/1", "other/2"}
+        assert {str(path.relative_to(top)) for path in top.glob("*/*")} == {"data/1", "other/2"}
+
+        dockerd.make_image("declares", changes=changes, socket=socket, empty=["db/data/seed"])
+        task = own.launch("true", info, resources=(volume(),))
+        assert "has files in it" in own.reaches(task, "TASK_FAILED")["message"]

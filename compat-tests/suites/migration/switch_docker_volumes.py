@@ -1,6 +1,7 @@
 """`mesos-preflight` asks Docker which tasks have their data in an anonymous volume."""
 
 import re
+import tempfile
 
 import pytest
 
@@ -28,15 +29,15 @@ FLAGS = {
     "resources": RESOURCES,
     "executor_reregistration_timeout": "15secs",
 }
-IMAGE = "database"
+IMAGE, SEEDED = "database", "seeded"
 ADD_ROW = f"echo row >>/db/data/rows; {SLEEP}"
 
 
-def launches(host):
+def launches(host, memory):
     """The image has a VOLUME at /db/data, and a link from /link to /db."""
 
-    def task(*volumes, disks=()):
-        return {"container": container(volumes, image=IMAGE), "disks": list(disks)}
+    def task(*volumes, disks=(), image=IMAGE):
+        return {"container": container(volumes, image=image), "disks": list(disks)}
 
     source = {"type": "HOST_PATH", "host_path": {"path": str(host)}}
     return {
@@ -46,14 +47,24 @@ def launches(host):
         "source": task({"container_path": "/srv", "mode": "RW", "source": source}),
         "exact": task(mapped("data", "/db/data"), disks=[volume("exact")]),
         "beside": task(mapped(host, "/logs"), disks=[volume("beside")]),
+        "seeded": task(mapped("data", "/db"), disks=[volume("seeded")], image=SEEDED),
+        "in-memory": task(mapped(memory, "/db")),
         "read-only": task(mapped(host, "/db", "RO")),
     }
+
+
+@pytest.fixture
+def memory():
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as directory:
+        yield directory
 
 
 def test_data_under_an_images_volume_is_named_before_a_switch_and_before_a_rollback(
     node,  # noqa: F811
     tmp_path,
+    memory,
 ):
+    dockerd.make_image(SEEDED, changes=['VOLUME ["/db/data"]'], empty=["db/data/seed"])
     dockerd.make_image(
         IMAGE, changes=['VOLUME ["/db/data"]'], empty=["db/data/"], links=[("link", "db")]
     )
@@ -61,7 +72,7 @@ def test_data_under_an_images_volume_is_named_before_a_switch_and_before_a_rollb
     site.scheduler.call("TEARDOWN")
     (host / "data").mkdir(parents=True)
 
-    batch, tasks = Batch(site.master.address, "db"), launches(host)
+    batch, tasks = Batch(site.master.address, "db"), launches(host, memory)
     for name, launch in tasks.items():
         start(batch, name, command=ADD_ROW, **launch)
     running(batch, *tasks)
@@ -74,8 +85,10 @@ def test_data_under_an_images_volume_is_named_before_a_switch_and_before_a_rollb
     assert "anonymous volume. Run mesos-preflight" in unchecked
 
     warnings = site.foreseen()["warning"]
-    expected = {"volume_refused": ["host"], "volume_skipped": ["linked", "mapped", "source"]}
-    assert named(warnings) == expected
+    skipped = ["linked", "mapped", "source"]
+    assert named(warnings) == {"volume_refused": ["host", "seeded"], "volume_skipped": skipped}
+    assert "host_path 'data/data' and container_path '/db/data'" in str(warnings)
+    assert "whether the image" not in str(warnings)
 
     # The warning's path has the rows.
     (source,) = re.findall(r"\((\S+) for `docker cp`\)", places(warnings)["mapped"])
@@ -98,7 +111,7 @@ def test_data_under_an_images_volume_is_named_before_a_switch_and_before_a_rollb
     running(batch, "mapped-2", "source-2", "exact-2")
     assert batch.wait(["host-2"])[0]["state"] == "TASK_FAILED"
     eventually((directory_of(site, "mapped") / "data/rows").exists, 60, "the row is kept")
-    assert "`docker cp`" not in str(site.foreseen()["warning"])
+    assert "'/db/data'" not in str(site.foreseen()["warning"])
 
     back = preflight("--rollback-to=0.10", site.agent.process.pid, status=1)["PROBLEM"]
     assert re.findall(r"rollback: task '([\w-]+)'", " ".join(sorted(back))) == [

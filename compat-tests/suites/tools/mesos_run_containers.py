@@ -2,6 +2,7 @@
 # ruff: noqa: F811
 
 import json
+import re
 import tarfile
 from pathlib import Path
 
@@ -203,6 +204,12 @@ def test_a_task_keeps_its_files_at_a_volume_of_the_image(start):
     mesos(f"{run} -v pg:/srv/db/data/below -- touch /srv/db/data/below/1")
     mesos(f"{run} -v pg:/other -- touch /other/2")
     assert mesos(f"{run} -v pg:/srv/db/data -- ls /srv/db/data") == "1\n2\ndata\n"
+
+    # An image with files there fails, with the option that keeps the volume's own.
+    dockerd.make_image("db:1", changes=["VOLUME /srv/db/data"], empty=["srv/db/data/seed"])
+    error = mesos(f"{run} -v pg:/srv/db -- true", status=125)
+    (advised,) = re.findall(r"add (--volume \S+),", error)
+    assert mesos(f"{run} -v pg:/srv/db {advised} -- ls /srv/db/data") == "0\n1\n"
 
 
 @long

@@ -18,6 +18,7 @@ pub(crate) mod executor;
 pub(crate) mod gpus;
 pub(crate) mod home;
 mod image;
+mod image_directory;
 mod image_links;
 pub(crate) mod image_volumes;
 mod known_links;

@@ -100,18 +100,6 @@ impl Docker {
         command
     }
 
-    /// As [`Docker::create`], with an empty `directory` of the host as the volume `at` one of the image's `volumes`.
-    /// Docker then gives the directory the files, owner and mode that the image has there.
-    pub fn create_filling(&self, name: &str, image: &str, volumes: &[PathBuf], at: &Path, directory: &Path) -> Vec<String> {
-        let others = Vec::from_iter(volumes.iter().filter(|volume| *volume != at));
-        let mut command = self.create(name, image, &others);
-
-        let options = "type=volume,volume-driver=local,volume-opt=type=none,volume-opt=o=bind";
-        let mount = format!("--mount={options},volume-opt=device={},dst={}", directory.display(), at.display());
-        command.insert(self.command(["create"]).len(), mount);
-        command
-    }
-
     /// Prints an archive with one file of a container.
     pub fn copy(&self, container: &str, path: &str) -> Vec<String> {
         self.command(["cp", &format!("{container}:{path}"), "-"])

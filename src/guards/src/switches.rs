@@ -84,6 +84,9 @@ guards! {
     RegistryAcl = "registry_acl",
     /// A task gets each lasting volume that it asks for, or it fails before its command starts.
     LastingVolumes = "lasting_volumes",
+    /// A Docker task fails if a `VOLUME` of its image covers a writable host path on a disk. It acts
+    /// only together with `lasting_volumes`.
+    CoveredHostPaths = "covered_host_paths",
 }
 
 impl Guard {

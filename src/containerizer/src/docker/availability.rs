@@ -41,8 +41,9 @@ impl Settings {
 }
 
 pub(super) async fn is_podman(socket: &str) -> Result<bool, Unavailable> {
-    let response = ask(socket, "GET", "/_ping").await?.to_ascii_lowercase();
-    Ok(response.contains(&format!("\r\n{}:", docker::PODMAN_HEADER)))
+    let (head, _) = send(socket, "GET", "/_ping", "").await?;
+    let head = head.to_ascii_lowercase();
+    Ok(head.contains(&format!("\r\n{}:", docker::PODMAN_HEADER)))
 }
 
 async fn ping(socket: &str) -> Result<(), Unavailable> {
@@ -50,27 +51,20 @@ async fn ping(socket: &str) -> Result<(), Unavailable> {
         return Ok(());
     };
 
-    let response = ask(socket, "GET", path).await?;
-    match response.split_once("\r\n\r\n") {
-        Some((_, body)) if docker::lacks_containerd(body.as_bytes()) => {
-            Err(Unavailable::Containerd)
-        }
+    match send(socket, "GET", path, "").await? {
+        (_, body) if docker::lacks_containerd(&body) => Err(Unavailable::Containerd),
         _ => Ok(()),
     }
 }
 
-/// With HTTP/1.0, the response has no chunks, and ends with the connection.
-pub(super) async fn ask(socket: &str, method: &str, path: &str) -> Result<String, Unavailable> {
-    send(socket, method, path, "").await
-}
-
-/// As [`ask`], with a body in JSON unless that is empty.
+/// Returns the head and the body of the response. The request's `body` is JSON or empty. With
+/// HTTP/1.0, the response has no chunks, and ends with the connection.
 pub(super) async fn send(
     socket: &str,
     method: &str,
     path: &str,
     body: &str,
-) -> Result<String, Unavailable> {
+) -> Result<(String, Vec<u8>), Unavailable> {
     let connected = UnixStream::connect(socket).await;
     let mut stream = connected.map_err(|error| Unavailable::Connect {
         socket: socket.to_owned(),
@@ -92,5 +86,7 @@ pub(super) async fn send(
     if response.is_empty() {
         return Err(Unavailable::Closed);
     }
-    Ok(String::from_utf8_lossy(&response).into_owned())
+    let end = response.windows(4).position(|bytes| bytes == b"\r\n\r\n");
+    let body = response.split_off(end.map_or(response.len(), |end| end + 4));
+    Ok((String::from_utf8_lossy(&response).into_owned(), body))
 }

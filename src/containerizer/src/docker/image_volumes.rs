@@ -5,6 +5,7 @@
 //!
 //! A persistent volume cannot back a `VOLUME`, so that the task fails, if:
 //!
+//! * The image has files there.
 //! * The directory, or one above it in the volume, is a symbolic link.
 //! * Its path in the image or on the agent, which can contain the executor's ID, has a comma, a
 //!   quote or a line break.
@@ -24,8 +25,8 @@ use super::image_links::{self, Links};
 use super::volumes::backing::{self, Backing};
 use super::volumes::layout::{Data, Layout};
 use super::volumes::obstacle::DockerObstacle;
-use super::volumes::sources::{self, keeps_data};
-use super::{Settings, Target, cli};
+use super::volumes::sources;
+use super::{Settings, Target, cli, image_directory};
 use crate::Config;
 use crate::concurrency::blocking::{self, Dependency};
 use crate::concurrency::queues::Job;
@@ -179,16 +180,23 @@ pub(super) async fn at_launch(
         for data in layout.hidden_by(path, &links) {
             let obstacle = match &data {
                 Data::Part(root, part) => {
-                    match backing::back(&target, &backing, &declared, root, part, path).await {
-                        Ok(parameter) => {
+                    let real = links.get(path).unwrap_or(path);
+                    let content = image_directory::read(&target.settings, &declared, real);
+                    match backing::back(&target, &backing, content, root, part, path).await {
+                        Ok(Some(parameter)) => {
                             outcome.parameters.push(parameter);
                             continue;
+                        }
+                        Ok(None) => {
+                            let mapping = layout.mapping(&root.volume, part, path);
+                            DockerObstacle::image_files(&mapping, path)
                         }
                         Err(error) => DockerObstacle::NotBacked(error.into()),
                     }
                 }
-                Data::Host(source) if !host_keeps_data(source).await? => continue,
-                Data::Host(_) | Data::Around(_) | Data::Named => DockerObstacle::ImageVolume,
+                Data::Host(..) if !is_lasting(&data).await? => continue,
+                Data::Host(_, covered) => DockerObstacle::covered_host_path(covered, path),
+                Data::Around(_) | Data::Named => DockerObstacle::ImageVolume,
             };
             outcome.hide(&data, path, obstacle);
         }
@@ -196,9 +204,14 @@ pub(super) async fn at_launch(
     Ok(outcome)
 }
 
-async fn host_keeps_data(path: &Path) -> Result<bool, Error> {
-    let (dependency, path) = (Dependency::file_system(path), path.to_owned());
-    blocking::run_as("prepare", dependency, move || keeps_data(&path)).await
+/// False for a path of the host that keeps no data, such as one below `/run`.
+async fn is_lasting(data: &Data) -> Result<bool, Error> {
+    let Data::Host(source, covered) = data.clone() else {
+        return Ok(true);
+    };
+    let dependency = Dependency::file_system(&covered);
+    let look = move || sources::covers_data(&source, &covered);
+    blocking::run_as("prepare", dependency, look).await
 }
 
 /// Finds the data that a container from before a restart does not keep. Nothing waits for that.
@@ -250,6 +263,9 @@ async fn hidden_in(target: &Target, layout: &Layout, image: String) -> Outcome {
     let mut outcome = Outcome::default();
     for path in anonymous {
         for data in layout.hidden_by(path, &links) {
+            if is_lasting(&data).await == Ok(false) {
+                continue;
+            }
             let obstacle = DockerObstacle::AnonymousVolume(target.facts.name.clone(), path.clone());
             if target.facts.command_task {
                 outcome.hide(&data, path, obstacle);

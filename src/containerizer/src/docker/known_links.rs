@@ -1,15 +1,17 @@
-//! Remembers what `image_links` has resolved, so that launches of one image share a probe.
+//! Remembers what `image_links` and `image_directory` have found, so that launches of one image
+//! share a probe.
 //!
 //! An image's ID is a digest of its content, so a result never becomes wrong. Nothing is stored on
 //! disk: a restarted agent probes each image again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::watch;
 
+use super::image_directory::Content;
 use super::image_links::Links;
 use crate::error::Error;
 
@@ -27,6 +29,8 @@ pub struct KnownLinks(Arc<Mutex<State>>);
 struct State {
     /// By image ID and path.
     resolved: BTreeMap<(String, PathBuf), PathBuf>,
+    /// By image ID and real path. It is forgotten with the links, which are always asked first.
+    contents: BTreeMap<(String, PathBuf), Content>,
     /// Each channel closes when its probe ends.
     running: BTreeMap<Question, watch::Receiver<()>>,
 }
@@ -49,6 +53,7 @@ impl State {
     fn remember(&mut self, image: &str, links: &Links) {
         if self.resolved.len() + links.len() > MAX_PATHS {
             self.resolved.clear();
+            self.contents.clear();
         }
         for (path, real) in links {
             let key = (image.to_owned(), path.clone());
@@ -108,6 +113,23 @@ impl KnownLinks {
         let links = probe.await?;
         self.lock().remember(image, &links);
         Ok(links)
+    }
+
+    /// What the image with that ID has at `path`. Awaits `probe` only if that is unknown.
+    pub(super) async fn content(
+        &self,
+        image: &str,
+        path: &Path,
+        probe: impl Future<Output = Result<Content, Error>>,
+    ) -> Result<Content, Error> {
+        let key = (image.to_owned(), path.to_owned());
+        if let Some(content) = self.lock().contents.get(&key) {
+            return Ok(*content);
+        }
+
+        let content = probe.await?;
+        self.lock().contents.insert(key, content);
+        Ok(content)
     }
 
     fn turn<'a>(&'a self, question: &'a Question) -> Turn<'a> {

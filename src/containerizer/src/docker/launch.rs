@@ -132,8 +132,8 @@ pub async fn prepare(
 
 /// A kill does not wait for Docker. The work then goes on, to remove the containers that it uses.
 ///
-/// The launch counts as queued meanwhile. Docker can copy the files of a `VOLUME` for those
-/// containers, and no timeout limits the same work for the task's own.
+/// The launch counts as queued meanwhile. Docker can take long to create those containers, and no
+/// timeout limits the same work for the task's own.
 async fn examine_image(
     target: &Target,
     layout: Layout,

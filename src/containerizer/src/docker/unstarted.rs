@@ -1,7 +1,7 @@
 //! Containers that never run, through which the agent reaches the files of an image.
 //!
-//! Podman is asked through its own API, because Docker's client cannot express these requests: it
-//! drops a volume's options, and the image's volumes would hide the links at their paths.
+//! Podman is asked through its own API, because Docker's client cannot express the request: the
+//! image's volumes would hide the links at their paths.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,57 +9,95 @@ use std::time::Duration;
 
 use proto::json;
 
+use super::image::RETRY_PAUSES;
 use super::{Settings, availability, cli};
+use crate::concurrency::retries;
 use crate::error::Error;
 
-/// For each response of the daemon that copies no files.
-pub const TIMEOUT: Duration = Duration::from_secs(30);
-const PODMAN_CONTAINERS: &str = "/v3.0.0/libpod/containers";
+/// For each response of the daemon.
+const TIMEOUT: Duration = Duration::from_secs(30);
+const PODMAN_CREATE: &str = "/v3.0.0/libpod/containers/create";
 
 pub struct Unstarted {
     settings: Arc<Settings>,
-    pub name: String,
+    name: String,
 }
 
-impl Unstarted {
-    pub fn new(settings: &Arc<Settings>) -> Unstarted {
-        Unstarted {
+/// Calls `look` with a container of the image with that ID, and retries after a failure. `volumes`
+/// are the paths that the image declares.
+pub async fn look_into<T, F: Future<Output = Result<T, Error>>>(
+    settings: &Arc<Settings>,
+    image: &str,
+    volumes: &[PathBuf],
+    look: impl Fn(Arc<Unstarted>) -> F,
+) -> Result<T, Error> {
+    let mut pauses = RETRY_PAUSES.into_iter();
+    loop {
+        let container = Arc::new(Unstarted {
             settings: Arc::clone(settings),
             // With such a name, the next agent removes it as an orphan if this one does not.
             name: docker::container_name(&uuid::Uuid::new_v4().to_string()),
+        });
+        let result = match container.create(image, volumes).await {
+            Ok(()) => look(Arc::clone(&container)).await,
+            Err(error) => Err(error),
+        };
+
+        // The removal can hang, so no launch waits for it. A failed request can have created it too.
+        tokio::spawn(container.remove_with_retries());
+        match pauses.next().filter(|_| result.is_err()) {
+            Some(pause) => tokio::time::sleep(pause).await,
+            None => return result,
         }
     }
+}
 
+impl Unstarted {
     /// The container shows the image's own files at the `volumes` that the image declares.
-    pub async fn create(&self, image: &str, volumes: &[PathBuf]) -> Result<(), Error> {
+    async fn create(&self, image: &str, volumes: &[PathBuf]) -> Result<(), Error> {
         if self.is_podman().await? {
-            return self.create_in_podman(image, None).await;
+            return self.create_in_podman(image).await;
         }
         let docker = &self.settings.docker;
         self.run(&docker.create(&self.name, image, volumes)).await
     }
 
-    /// Gives the empty `directory` the files, owner and mode that the image has `at` one of its
-    /// `volumes`, as the daemon does for an anonymous volume.
-    pub async fn create_filling(
-        &self,
-        image: &str,
-        volumes: &[PathBuf],
-        at: &Path,
-        directory: &Path,
-    ) -> Result<(), Error> {
-        if self.is_podman().await? {
-            // Podman copies only when it sets a container up. That runs nothing of the image.
-            self.create_in_podman(image, Some((at, directory))).await?;
-            return self.post(&format!("{}/init", self.name), "").await;
-        }
-        let docker = &self.settings.docker;
-        self.run(&docker.create_filling(&self.name, image, volumes, at, directory))
+    /// The head of the daemon's response about `path`, and the start of its body. Docker's client
+    /// would copy a whole directory.
+    pub async fn archive(&self, method: &str, path: &Path) -> Result<(String, Vec<u8>), Error> {
+        let query = libprocess::http::percent_encode(&path.to_string_lossy());
+        let route = format!("/containers/{}/archive?path={query}", self.name);
+        let response = availability::send(&self.settings.docker.socket, method, &route, "");
+        tokio::time::timeout(TIMEOUT, response)
             .await
+            .map_err(|_| Error::timed_out("Docker does not respond"))?
+            .map_err(|error| Error::program(error.to_string()))
+    }
+
+    /// A missing container, or a proxy without the route, looks like a missing path.
+    pub async fn check_shown(&self) -> Result<(), Error> {
+        let (head, _) = self.archive("HEAD", Path::new("/")).await?;
+        match head.split(' ').nth(1) {
+            Some("200") => Ok(()),
+            _ => Err(Error::program("Docker does not show the image's files")),
+        }
+    }
+
+    /// Docker may be restarting.
+    async fn remove_with_retries(self: Arc<Self>) {
+        if let Err(error) = self.remove().await {
+            let what = format!("remove container {}", self.name);
+            tracing::warn!("Failed to {what}: {error}");
+
+            retries::in_background(what, move || {
+                let container = Arc::clone(&self);
+                async move { container.remove().await.map_err(String::from) }
+            });
+        }
     }
 
     /// A container that was never created is no error.
-    pub async fn remove(&self) -> Result<(), Error> {
+    async fn remove(&self) -> Result<(), Error> {
         let output = cli::run(&self.settings, &self.settings.docker.remove(&self.name)).await?;
         Ok(output.result.or_else(|error| match output.not_found {
             true => Ok(()),
@@ -78,48 +116,24 @@ impl Unstarted {
         answer.map_err(|error| Error::program(error.to_string()))
     }
 
-    /// `filled` is a path in the image, and the directory that gets its files.
-    async fn create_in_podman(
-        &self,
-        image: &str,
-        filled: Option<(&Path, &Path)>,
-    ) -> Result<(), Error> {
+    /// Podman's archives give every file to the container's user, so that stays the image's own.
+    async fn create_in_podman(&self, image: &str) -> Result<(), Error> {
         let specification = json::object(|container| {
             container.field("name", &self.name);
             container.field("image", image);
             container.field("image_volume_mode", "ignore");
             container.raw("command", r#"["true"]"#);
             container.raw("netns", r#"{"nsmode":"none"}"#);
-
-            // The setup looks for the program and the user. These need nothing in the image.
-            container.raw("entrypoint", r#"["/proc/self/exe"]"#);
-            container.field("user", "0");
-
-            let Some((at, directory)) = filled else {
-                return;
-            };
-            let device = format!("device={}", directory.display());
-            let options = ["type=none", "o=bind", &device].map(|one| format!("volume-opt={one}"));
-            container.array("volumes", |volumes| {
-                volumes.object(|volume| {
-                    volume.field("Dest", &*at.to_string_lossy());
-                    volume.field("Options", &options[..]);
-                });
-            });
         });
-        self.post("create", &specification).await
-    }
+        let socket = &self.settings.docker.socket;
+        let response = availability::send(socket, "POST", PODMAN_CREATE, &specification).await;
+        let (head, body) = response.map_err(|error| Error::program(error.to_string()))?;
 
-    async fn post(&self, route: &str, body: &str) -> Result<(), Error> {
-        let route = format!("{PODMAN_CONTAINERS}/{route}");
-        let response = availability::send(&self.settings.docker.socket, "POST", &route, body).await;
-        let response = response.map_err(|error| Error::program(error.to_string()))?;
-
-        let status = response.split(' ').nth(1).unwrap_or_default();
+        let status = head.split(' ').nth(1).unwrap_or_default();
         if status.starts_with('2') {
             return Ok(());
         }
-        let (_, body) = response.split_once("\r\n\r\n").unwrap_or_default();
+        let body = String::from_utf8_lossy(&body);
         let message = format!("Podman responds with {status}: {}", body.trim());
         Err(Error::program(message))
     }

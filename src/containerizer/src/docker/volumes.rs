@@ -187,7 +187,7 @@ fn choose_backing(
     placements: &[Placement],
 ) -> Result<Backing, Error> {
     let Some(info) = image::docker_info(config).filter(|_| !placements.is_empty()) else {
-        return Ok(Backing::Unfilled);
+        return Ok(Backing::AsVolume);
     };
 
     Ok(if info.parameters.iter().any(mounts_anywhere) {
@@ -195,9 +195,9 @@ fn choose_backing(
     } else if has_foreign_executor(agent, target) {
         Backing::Impossible(DockerObstacle::ForeignExecutor.to_string())
     } else if unprivileged::user(&target.settings, config)?.is_some() {
-        Backing::Unfilled
+        Backing::AsVolume
     } else {
-        Backing::Filled
+        Backing::AsInImage
     })
 }
 

@@ -71,7 +71,15 @@ impl Obstacle {
         )
     }
 
-    fn remedy(&self) -> &'static str {
+    /// The guard that refuses a task for it, as long as `lasting_volumes` is on too.
+    pub fn guard(&self) -> Guard {
+        match self {
+            Self::Docker(DockerObstacle::CoveredHostPath(_)) => Guard::CoveredHostPaths,
+            _ => Guard::LastingVolumes,
+        }
+    }
+
+    fn remedy(&self) -> &str {
         match self {
             Self::Outside | Self::Reserved | Self::OtherVolume | Self::Impossible(_) => {
                 "Give the volume a container_path of its own, with a plain name such as 'data'"
@@ -126,8 +134,11 @@ impl Obstacle {
             Self::StartedWithout | Self::Docker(DockerObstacle::AnonymousVolume(..)) => {
                 "starts without that data, or fails"
             }
-            _ if Guard::LastingVolumes.is_on() => "fails",
-            _ => "also lacks the volume, because the guard 'lasting_volumes' is off",
+            _ if !Guard::LastingVolumes.is_on() => {
+                "also lacks the volume, because the guard 'lasting_volumes' is off"
+            }
+            _ if !self.guard().is_on() => "also lacks the volume, because its guard is off",
+            _ => "fails",
         };
         format!("The next launch {outcome}. {}", self.remedy())
     }

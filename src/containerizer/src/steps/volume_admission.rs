@@ -58,8 +58,8 @@ pub fn admit<'a>(
         if is_promised || obstacle.always_refuses() {
             return Err(error);
         }
-        if Guard::LastingVolumes.is_on() {
-            return Err(Error::refused(Guard::LastingVolumes.refusal(error)));
+        if Guard::LastingVolumes.is_on() && obstacle.guard().is_on() {
+            return Err(Error::refused(obstacle.guard().refusal(error)));
         }
     }
     Ok(())

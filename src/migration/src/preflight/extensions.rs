@@ -7,7 +7,10 @@ use stout::flags::{Extension, FlagSet, Loaded};
 use super::{Report, flags};
 
 /// The guards that a supported release of ours lacks, with their first release.
-const LATER_GUARDS: [(Guard, Release); 1] = [(Guard::LastingVolumes, Release::Own(11))];
+const LATER_GUARDS: [(Guard, Release); 2] = [
+    (Guard::LastingVolumes, Release::Own(11)),
+    (Guard::CoveredHostPaths, Release::Own(12)),
+];
 
 /// Names each such flag and value: as a warning, or as a problem if a rollback to `target` is planned.
 pub fn check<F: FlagSet>(

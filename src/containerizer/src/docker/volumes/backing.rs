@@ -1,8 +1,8 @@
 //! Gives a container a directory of its persistent volume at a `VOLUME` of its image.
 //!
 //! The container gets a plain bind mount, so no `docker rm -v` or `docker volume prune` can reach
-//! its data. Only while the directory is empty does the daemon get it as a volume, of a container
-//! that never runs, to copy the image's files into it.
+//! its data. The agent copies nothing into the directory: the next image would run with this one's
+//! files. So it backs only a `VOLUME` at which the image has nothing.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -15,8 +15,7 @@ use proto::mesos::Parameter;
 use super::layout::{Root, below};
 use crate::concurrency::blocking::{self, Dependency};
 use crate::docker::Target;
-use crate::docker::image_volumes::Declared;
-use crate::docker::unstarted::Unstarted;
+use crate::docker::image_directory::Content;
 use crate::error::Error;
 use crate::files::umask;
 use crate::isolators::filesystem_linux::container_of;
@@ -24,11 +23,10 @@ use crate::isolators::filesystem_linux::container_of;
 /// What the agent may put at the `VOLUME`s of one container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Backing {
-    /// An empty directory first gets the image's files.
-    Filled,
-    /// For `--docker_unprivileged`. The image's setuid programs and devices must not get into a
-    /// volume, where a task outside Docker could use them.
-    Unfilled,
+    /// An empty directory gets the owner and the mode that the image has there.
+    AsInImage,
+    /// For `--docker_unprivileged`, whose container runs as the volume's owner.
+    AsVolume,
     /// With the reason.
     Impossible(String),
 }
@@ -55,46 +53,39 @@ pub fn bind(source: &Path, at: &Path, is_writable: bool) -> Result<Parameter, Er
     })
 }
 
-/// Backs the `VOLUME` `at` that path with `part` of a persistent volume.
+/// Backs the `VOLUME` `at` that path with `part` of a persistent volume. Has no parameter if the
+/// image has files there, and then changes nothing.
 pub async fn back(
     target: &Target,
     backing: &Backing,
-    declared: &Declared,
+    content: impl Future<Output = Result<Content, Error>>,
     root: &Root,
     part: &Path,
     at: &Path,
-) -> Result<Parameter, Error> {
+) -> Result<Option<Parameter>, Error> {
     if let Backing::Impossible(reason) = backing {
         return Err(Error::refused(reason));
     }
     if root.volume.shared.is_some() {
         return Err(Error::refused("the volume is shared"));
     }
-    let directory = below(&root.path, part);
-    let parameter = bind(&directory, at, true)?;
+    let parameter = bind(&below(&root.path, part), at, true)?;
+
+    let unread = |error| Error::wrap("the agent cannot look at the image's files", error);
+    let content = content.await.map_err(unread)?;
+    if content == Content::Files {
+        return Ok(None);
+    }
 
     let dependency = Dependency::file_system(&root.path);
     let (volume, part, id) = (root.path.clone(), part.to_owned(), target.id.value.clone());
-    let is_filled = *backing == Backing::Filled;
+    let model = (*backing == Backing::AsInImage).then_some(content);
     let prepare = move || {
         check_alone(&volume, &id)?;
-        make_directory(&volume, &part, is_filled)
+        make_directory(&volume, &part, model)
     };
-    let is_empty = blocking::run_as("prepare", dependency, prepare).await??;
-
-    if is_empty && is_filled {
-        let container = Unstarted::new(&target.settings);
-        let (image, volumes) = (&declared.image, &declared.paths);
-        let filled = container
-            .create_filling(image, volumes, at, &directory)
-            .await;
-
-        // The task writes nothing there before the daemon has given that volume up.
-        let removed = container.remove().await;
-        let failed = |error| Error::wrap("Docker fails to copy the image's files", error);
-        filled.and(removed).map_err(failed)?;
-    }
-    Ok(parameter)
+    blocking::run_as("prepare", dependency, prepare).await??;
+    Ok(Some(parameter))
 }
 
 /// Another container could replace the directory with a link before Docker mounts it. A launch
@@ -124,8 +115,8 @@ fn check_alone(volume: &Path, container: &str) -> Result<(), Error> {
     })
 }
 
-/// Returns whether the directory is empty. Blocks.
-fn make_directory(volume: &Path, part: &Path, is_filled: bool) -> Result<bool, Error> {
+/// Without a `model` in the image, an empty directory gets the volume's owner. Blocks.
+fn make_directory(volume: &Path, part: &Path, model: Option<Content>) -> Result<(), Error> {
     // Docker would follow a link on the host. `Held` refuses one only while a guard is on.
     let mut path = PathBuf::new();
     for name in part {
@@ -138,17 +129,24 @@ fn make_directory(volume: &Path, part: &Path, is_filled: bool) -> Result<bool, E
     }
 
     let _umask = umask::Scope::usual();
-    let make = || -> io::Result<bool> {
+    let make = || -> io::Result<()> {
         let top = Held::trusted(volume)?;
         let directory = top.make_directories(part)?;
-        let is_empty = directory.list()?.next().is_none();
-
-        // It gets no owner from the image, and the task's user owns the volume.
-        if is_empty && !is_filled {
-            let owner = top.metadata()?;
-            directory.chown(owner.uid(), owner.gid())?;
+        if directory.list()?.next().is_some() {
+            return Ok(());
         }
-        Ok(is_empty)
+
+        match model {
+            Some(Content::Empty { uid, gid, mode }) => {
+                directory.chown(uid, gid)?;
+                directory.chmod(mode)
+            }
+            Some(Content::Missing | Content::Files) => Ok(()),
+            None => {
+                let owner = top.metadata()?;
+                directory.chown(owner.uid(), owner.gid())
+            }
+        }
     };
     make().map_err(|error| {
         Error::io(

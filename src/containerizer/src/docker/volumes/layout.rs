@@ -10,9 +10,12 @@ use docker::{Mount, Origin, clean_path};
 use proto::mesos::{Parameter, Resource};
 
 use crate::docker::image_links::Links;
-use crate::isolators::filesystem_posix::volume_path;
+use crate::isolators::filesystem_posix::{persistence_id, volume_path};
 use crate::placement::site::Target;
 use crate::placement::{self, Placement, asked_path};
+
+/// `mesos run` puts a volume with an absolute path into the sandbox under such a name.
+const PREFIX_OF_MESOS_RUN: &str = ".volume-";
 
 /// A path of the host at which a persistent volume is.
 #[derive(Debug, Clone)]
@@ -27,6 +30,7 @@ pub struct Root {
 #[derive(Debug, Clone)]
 pub struct Layout {
     pub mounts: Vec<Mount>,
+    work_dir: PathBuf,
     sandbox: PathBuf,
     /// The sandbox's path in the container.
     mapped: PathBuf,
@@ -40,7 +44,8 @@ pub enum Data {
     Part(Root, PathBuf),
     /// A persistent volume with the directories above it, so that none of its own can stand in.
     Around(Resource),
-    Host(PathBuf),
+    /// The source of a mount, and the path in it that is meant.
+    Host(PathBuf, PathBuf),
     /// A volume of a driver, also of Docker's local one.
     Named,
 }
@@ -49,7 +54,7 @@ impl Data {
     pub fn persistent_volume(&self) -> Option<&Resource> {
         match self {
             Data::Part(Root { volume, .. }, _) | Data::Around(volume) => Some(volume),
-            Data::Host(_) | Data::Named => None,
+            Data::Host(..) | Data::Named => None,
         }
     }
 }
@@ -108,6 +113,7 @@ impl Layout {
         }
         Layout {
             mounts,
+            work_dir: work_dir.to_owned(),
             sandbox,
             mapped: mapped.to_owned(),
             roots,
@@ -180,6 +186,35 @@ impl Layout {
         clean_path(self.mapped.join(container_path))
     }
 
+    /// How a task gets `part` of a persistent volume `at` a path. Follows "To keep the data, ".
+    pub fn mapping(&self, volume: &Resource, part: &Path, at: &Path) -> String {
+        let pair = |source: &Path, at: &Path| {
+            let (source, at) = (source.display(), at.display());
+            format!("a volume with host_path '{source}' and container_path '{at}'")
+        };
+
+        let asked = asked_path(volume);
+        match Target::parse(asked, Some(&self.mapped)) {
+            // That command has no relative sources.
+            _ if asked.starts_with(PREFIX_OF_MESOS_RUN) => {
+                let directory = own_directory(&self.work_dir, volume).unwrap_or_default();
+                let source = below(&directory, part);
+                format!("add --volume {}:{}", source.display(), at.display())
+            }
+            Ok(Target::Sandbox(path)) => format!("add {}", pair(&below(path.as_ref(), part), at)),
+            // No other volume may be below a persistent one that has an absolute path.
+            Ok(Target::Image(_)) | Err(_) => {
+                let name = Path::new(persistence_id(volume));
+                format!(
+                    "change the persistent volume's container_path to '{}', and add {} and {}",
+                    name.display(),
+                    pair(name, asked.as_ref()),
+                    pair(&below(name, part), at)
+                )
+            }
+        }
+    }
+
     /// What is at the relative path `rest` in `mount`, or below it.
     fn data_at(&self, mount: &Mount, rest: &Path) -> Vec<Data> {
         let source = match &mount.origin {
@@ -192,7 +227,7 @@ impl Layout {
         let at = below(&mount.at, rest);
         let views = self.views_of(&below(source, rest), &at, true);
         if views.is_empty() && !source.starts_with(&self.sandbox) {
-            return vec![Data::Host(source.clone())];
+            return vec![Data::Host(source.clone(), below(source, rest))];
         }
 
         let data = |view: View<'_>| match view.at == at {

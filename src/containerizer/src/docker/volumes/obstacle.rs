@@ -1,12 +1,20 @@
 //! Why a Docker container lacks a volume that keeps data, and what its task's owner can do.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+use guards::Guard;
 
 /// Completes the warning about the volume, or the refusal of its task.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum DockerObstacle {
     #[error("the image declares a VOLUME there, which Docker mounts over the task's volume")]
     ImageVolume,
+    /// With the remedy.
+    #[error("the image declares a VOLUME there, and has files in it")]
+    ImageFiles(String),
+    /// With the remedy.
+    #[error("the image declares a VOLUME there, which Docker mounts over the host's directory")]
+    CoveredHostPath(String),
     #[error("the image declares a VOLUME there, and the volume's directory cannot back it: {0}")]
     NotBacked(String),
     /// In the running container with that name.
@@ -33,15 +41,36 @@ pub(crate) enum DockerObstacle {
 }
 
 impl DockerObstacle {
-    pub fn remedy(&self) -> &'static str {
+    /// `mapping` says how the task gets the volume's directory `at` that path.
+    pub fn image_files(mapping: &str, at: &Path) -> DockerObstacle {
+        Self::ImageFiles(format!(
+            "To keep the data there, {mapping}, which hides the image's files. If nothing there \
+             needs to last, add the Docker parameter volume={} instead",
+            at.display()
+        ))
+    }
+
+    pub fn covered_host_path(covered: &Path, at: &Path) -> DockerObstacle {
+        let (covered, at) = (covered.display(), at.display());
+        Self::CoveredHostPath(format!(
+            "If nothing there needs to last, add the Docker parameter tmpfs={at}. To keep the \
+             data there, add a volume with host_path '{covered}' and container_path '{at}'. \
+             Switching off the guard '{}' unprotects databases on host directories",
+            Guard::CoveredHostPaths.name()
+        ))
+    }
+
+    pub fn remedy(&self) -> &str {
         match self {
+            Self::ImageFiles(remedy) | Self::CoveredHostPath(remedy) => remedy,
             Self::ImageVolume | Self::NotBacked(_) => {
                 "Give the task a volume at exactly that path. If the path is in the sandbox, use \
                  another container_path"
             }
             Self::AnonymousVolume(..) => {
                 "Put the copy at the same place in the volume, and start a new container. Unless \
-                 the volume is an exclusive persistent one, add a volume at exactly that path"
+                 the volume is an exclusive persistent one and the image has nothing there, add a \
+                 volume at exactly that path"
             }
             Self::Csi => "Use the Mesos containerizer, or a Docker volume driver",
             Self::SandboxPath(_) => "Give that path as the volume's host_path instead",

@@ -6,6 +6,7 @@
 use std::path::Path;
 
 use docker::{Origin, clean_path};
+use linux::mounts;
 use proto::mesos::mount_propagation::Mode as Propagation;
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::volume::Mode;
@@ -21,10 +22,22 @@ use crate::isolators::filesystem_posix::persistence_id;
 use crate::placement::{Obstacle, Skipped};
 use crate::steps::volumes::Placed;
 
+/// The file systems on which nothing outlasts a reboot.
+const IN_MEMORY: [&str; 6] = ["tmpfs", "devtmpfs", "proc", "sysfs", "cgroup", "cgroup2"];
+
 /// False for a socket or a device. Docker makes a directory at a missing path.
 pub fn keeps_data(host_path: &Path) -> bool {
     let found = host_path.metadata();
     found.map_or(true, |found| found.is_dir() || found.is_file())
+}
+
+/// Whether a `VOLUME` over the path `covered`, in a mount of the host's `source`, can lose data.
+pub fn covers_data(source: &Path, covered: &Path) -> bool {
+    // Docker makes a missing directory on the file system of its parent.
+    let real = covered.ancestors().find_map(|one| one.canonicalize().ok());
+    let table = mounts::table().unwrap_or_default();
+    let around = real.and_then(|path| mounts::around(&table, &path));
+    keeps_data(source) && !around.is_some_and(|mount| IN_MEMORY.contains(&&*mount.filesystem))
 }
 
 /// Returns the options of `docker run` for these volumes, and adds to `placed` what stays out.
@@ -108,7 +121,7 @@ fn missing_host_path<'a>(layout: &Layout, volume: &'a Volume) -> Option<&'a Host
 /// The volumes that are meant as a second path of lasting storage, but would not lead there.
 pub fn indirect(layout: &Layout) -> Vec<Skipped> {
     let mut found = layout.indirect_mounts();
-    found.retain(|(_, data)| !matches!(data, Data::Host(path) if !keeps_data(path)));
+    found.retain(|(_, data)| !matches!(data, Data::Host(path, _) if !keeps_data(path)));
     Vec::from_iter(found.iter().map(|(mount, _)| Skipped {
         path: mount.at.display().to_string(),
         obstacle: Obstacle::Indirect,

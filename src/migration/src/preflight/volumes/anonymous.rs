@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use containerizer::docker::survey::{self, Covered, Overlap};
+use containerizer::docker::survey::{self, Covered, Launch, Overlap, Refusal};
+use guards::Guard;
 use launch::program::Call;
 use proto::mesos::Resource;
 use proto::mesos::resource::SharedInfo;
@@ -33,42 +34,97 @@ struct Found {
     overlap: Overlap,
 }
 
-/// The warnings about data in anonymous volumes.
+/// The warnings about data in anonymous volumes, and about directories that only 0.11.0 mounts.
 pub fn before_switch(site: &Site<'_>, report: &Report) -> Vec<(Owner, String)> {
     let mut warnings = Vec::new();
     for found in find(site, report) {
-        if found.overlap.is_anonymous {
-            let text = concern(site, &found).text;
+        if let Some(text) = warning(site, &found, report) {
             warnings.extend(found.owners.into_iter().map(|one| (one, text.clone())));
         }
     }
     warnings
 }
 
-fn concern(site: &Site<'_>, found: &Found) -> Concern {
-    let path = found.overlap.at.to_string_lossy();
-    let place = format!(
-        "an anonymous volume, which Docker deletes with the container ({}:{} for `docker cp`)",
-        found.container,
-        path.escape_debug()
-    );
-
-    let (volume, is_backed) = match &found.overlap.covered {
-        Covered::Persistent { id, is_backed, .. } => (Wanted::persistent(id, &path), *is_backed),
-        Covered::Host(source) => {
-            let source = source.to_string_lossy();
-            (Wanted::new("Host path", &source, &path), false)
-        }
-        Covered::Named => (Wanted::unnamed("A Docker volume", &path), false),
+fn warning(site: &Site<'_>, found: &Found, report: &Report) -> Option<String> {
+    let Overlap {
+        at,
+        is_anonymous,
+        is_declared,
+        covered,
+    } = &found.overlap;
+    let path = at.to_string_lossy();
+    let place = is_anonymous.then(|| {
+        format!(
+            "an anonymous volume, which Docker deletes with the container ({}:{} for `docker cp`)",
+            found.container,
+            path.escape_debug()
+        )
+    });
+    let refused = |volume, place: String| {
+        Concern::refused(&site.agent, &volume, &Obstacle::ImageVolume, Some(&place)).text
     };
-    if !is_backed {
-        return Concern::refused(&site.agent, &volume, &Obstacle::ImageVolume, Some(&place));
+
+    let (id, launch) = match covered {
+        // The agent also mounts a whole volume for other reasons than a `VOLUME`.
+        Covered::Persistent { is_whole: true, .. } if !is_declared => return None,
+        Covered::Persistent { id, launch, .. } => (id, launch),
+        Covered::Host(source, refusal) => {
+            let name = format!("Host path '{}'", source.display());
+            let guard = Guard::CoveredHostPaths;
+            return Some(failure(site, &name, &path, refusal, guard, Some(place?)));
+        }
+        Covered::Named => return Some(refused(Wanted::unnamed("A Docker volume", &path), place?)),
+    };
+
+    let volume = Wanted::persistent(id, &path);
+    match launch {
+        Launch::RefusesFiles(refusal) => {
+            let (name, guard) = (format!("Persistent volume '{id}'"), Guard::LastingVolumes);
+            return Some(failure(site, &name, &path, refusal, guard, place));
+        }
+        Launch::Refuses => return Some(refused(volume, place?)),
+        Launch::Unknown => report.not_checked(format!(
+            "whether the image of container {} has files at '{}', which fails its next launch: \
+             run this check as root, on Docker's host",
+            found.container,
+            path.escape_debug()
+        )),
+        Launch::Backs => {}
     }
-    Concern::skipped(&Lack {
+    let lack = Lack {
         volume,
-        place,
+        place: place?,
         condition: None,
-    })
+    };
+    Some(Concern::skipped(&lack).text)
+}
+
+/// As [`Concern::refused`], in the agent's own words. `place` has the task's data, unless that is
+/// in the volume.
+fn failure(
+    site: &Site<'_>,
+    name: &str,
+    path: &str,
+    Refusal { cause, remedy }: &Refusal,
+    guard: Guard,
+    place: Option<String>,
+) -> String {
+    let effect = match (site.agent.is_guarded && guard.is_on(), &place) {
+        (true, _) => "the next launch fails",
+        (false, Some(_)) => "its data is not kept",
+        (false, None) => "its data is not kept, and the next launch starts without it",
+    };
+    let saving = place.map(|place| {
+        format!(
+            ". What its task writes there is now in {place}, so save it first: see \
+             docs/runbooks/volume-data.md"
+        )
+    });
+    let text = format!(
+        "{name} cannot be mounted at '{path}', so {effect}: {cause}{}. {remedy}",
+        saving.unwrap_or_default()
+    );
+    cli::mesos::output::escaped(&text)
 }
 
 /// The warnings about the directories that this release has put in the place of anonymous volumes.
