@@ -238,6 +238,26 @@ def test_the_guard_of_host_paths_switches_off_no_other_refusal(tmp_path):
         assert COVERED in refusal(own, declaring(mapping("data"), image=SEEDED), volume())
 
 
+def test_doctor_and_the_last_status_name_a_volume_that_stays_empty_beside_the_images():
+    with agent_with_volumes("abc", **FLAGS) as own:
+        commands = {"a": ADD_ROW, "b": f"{ADD_ROW}; touch $MESOS_SANDBOX/data/rows", "c": "true"}
+        tasks = {
+            name: own.launch(f"{command}; echo ready; exec sleep 1000", declaring(), (volume(name),))
+            for name, command in commands.items()
+        }
+        for task in tasks.values():
+            own.reaches(task, "TASK_RUNNING")
+        eventually(lambda: all(map(own.output, tasks.values())), 60, "all have written")
+
+        mismatch = "'a' at 'data' is empty, and Docker deletes the files in the image's VOLUME"
+        (line,) = eventually(lambda: unmounted(own.agent.master, "volumes_unused"), 60, "it warns")
+        assert f"task {tasks['a']}: Persistent volume {mismatch} '/db/data'" in line
+
+        for name, task in tasks.items():
+            own.kill(task)
+            assert ("is empty" in own.batch.statuses[task][-1]["message"]) == (name == "a")
+
+
 def test_a_volume_at_the_declared_path_or_around_it_spares_a_host_directory(site, tmp_path):
     site.run(ADD_ROW, declaring(mapping(tmp_path), mapping(tmp_path / "data", "/db/data")))
     assert (tmp_path / "data/rows").read_text() == "row\n"

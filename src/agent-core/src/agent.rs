@@ -365,6 +365,7 @@ impl Agent {
                 self.volumes_checked(ticket, container, &refused);
             }
             Event::LimitExceeded { ticket, limitation } => self.limit_exceeded(ticket, *limitation),
+            Event::StrayData { ticket, notes } => self.stray_data(ticket, notes),
             Event::ContainerStatus { ticket, status } => self.container_status(ticket, status.map(|s| *s)),
             Event::ContainerStatusIncomplete { ticket } => self.container_status_incomplete(ticket),
             Event::TaskLabelsFailed { ticket, message } => self.task_labels_failed(ticket, &message),

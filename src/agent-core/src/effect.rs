@@ -336,6 +336,8 @@ pub enum Effect {
         task_failed: bool,
         /// Whether an unexplained SIGKILL has ended the task, perhaps for lack of memory.
         failed_by_sigkill: bool,
+        /// Whether the status ends a task that, or whose executor, has persistent volumes.
+        ends_with_volumes: bool,
     },
     /// Reads the checkpoints of ended executors; answered by `HistoryRecovered`.
     RecoverHistory {

@@ -209,6 +209,13 @@ pub enum Event {
         /// Which limit.
         limitation: Box<mesos::slave::ContainerLimitation>,
     },
+    /// Comes before the answer to `QueryContainerStatus` if the task's data may not be in its volumes.
+    StrayData {
+        /// Of the query.
+        ticket: Ticket,
+        /// Sentences for the message of the status.
+        notes: Vec<String>,
+    },
     /// The containerizer's answer to `QueryContainerStatus`.
     ContainerStatus {
         /// Of the query.

@@ -1,15 +1,20 @@
 //! The agent's part of its reply to the leader's survey, for `mesos doctor`.
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use agent_core::ids::TaskId;
 use agent_core::state::{Executor, Framework};
 use agent_core::{Snapshot, Time};
 use containerizer::{Containerizer, Stage};
-use daemon::vitals::{Directory, Launch, Outages, StuckContainers, UnmountedVolume, Vitals};
+use daemon::vitals::{
+    Directory, Launch, Outages, Storage, StuckContainers, TIMEOUT, UnmountedVolume, Vitals,
+};
 use libprocess::Address;
 use libprocess::http::passwords::Passwords;
 use proto::mesos::Task;
+use tokio::time::timeout;
 
 use crate::flags::AgentFlags;
 use crate::launch_phase::{LaunchPhase, phases};
@@ -79,6 +84,27 @@ impl Reporter {
             ),
             ..Vitals::default()
         })
+    }
+
+    /// The part of the reply that needs a look at files.
+    pub async fn storage(self: Arc<Self>, work_dir: PathBuf) -> Storage {
+        let snapshot = self.handle.state();
+        let (disks, cut_off, unused) = tokio::join!(
+            timeout(
+                TIMEOUT,
+                self.containerizer.unmounted_disks(mount_disks(&snapshot))
+            ),
+            timeout(TIMEOUT, self.containerizer.cut_off_volumes()),
+            timeout(TIMEOUT, self.containerizer.unused_volumes())
+        );
+
+        let cut_off = cut_off.iter().flatten().take(MOST_UNMOUNTED_VOLUMES);
+        let describe = |path: &PathBuf| containerizer::describe_cut_off(&work_dir, path);
+        Storage {
+            unmounted_disks: disks.into_iter().flatten().collect(),
+            cut_off_volumes: cut_off.map(describe).collect(),
+            unused_volumes: Self::volumes(&snapshot, unused.unwrap_or_default()),
+        }
     }
 
     fn volumes(
@@ -205,6 +231,18 @@ fn disk_roots(snapshot: &Snapshot) -> impl Iterator<Item = Directory> {
             path: root.to_owned(),
         })
     })
+}
+
+/// The roots of the MOUNT disks of `--resources`, which were mounted when the agent started.
+fn mount_disks(snapshot: &Snapshot) -> BTreeSet<String> {
+    let own = snapshot.total_resources.iter();
+    let roots = own
+        .filter(|one| one.provider_id.is_none())
+        .filter_map(|one| {
+            let source = one.disk.as_ref()?.source.as_ref()?;
+            source.mount.as_ref()?.root.clone()
+        });
+    roots.filter(|root| root.starts_with('/')).collect()
 }
 
 /// Whether the phase neither waits in a queue, nor transfers data, nor depends on what the task does.

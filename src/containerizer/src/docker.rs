@@ -30,6 +30,7 @@ mod stop;
 pub mod survey;
 mod unprivileged;
 mod unstarted;
+pub(crate) mod unused_volumes;
 pub(crate) mod user;
 pub(crate) mod volumes;
 

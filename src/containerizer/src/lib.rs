@@ -34,9 +34,9 @@
 //!
 //! # Mechanisms behind the manual's rules
 //!
-//! * To see what an image's `VOLUME` covers, the agent reads the image's symbolic links through
-//!   `--docker_socket`, once for each image and path until its next restart. That time does not
-//!   count toward `--executor_registration_timeout`.
+//! * To see what an image's `VOLUME` covers, the agent reads the image's symbolic links and
+//!   directories through `--docker_socket`, once for each image and path until its next restart.
+//!   That time does not count toward `--executor_registration_timeout`.
 //! * To notice that an ended task's container runs again, the agent polls `docker ps` for
 //!   `--docker_remove_delay`. It then stops the container, and logs a warning.
 //! * For Docker, the agent links the GPUs in `/dev/char`, because `systemctl daemon-reload` could
@@ -119,5 +119,6 @@ pub use isolators::volume_groups::VolumeGroupSettings;
 pub use launch::secrets::value as secret_value;
 pub use recovery::{Kind, Recoverable};
 pub use secrets::{FileResolver, SecretResolver, VaultResolver, check_docker_check, check_docker_volumes, docker_variables};
+pub use steps::cut_off_volumes::{describe as describe_cut_off, recorded as cut_off_volumes};
 pub use steps::guard_notes::notes as guard_notes;
 pub use steps::volume_admission::TaskRequest;

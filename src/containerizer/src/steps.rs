@@ -8,6 +8,7 @@
 pub(crate) mod capability_notes;
 mod cleanup;
 pub(crate) mod confinement;
+pub(crate) mod cut_off_volumes;
 pub(crate) mod executor_tls;
 mod fork;
 pub(crate) mod guard_notes;

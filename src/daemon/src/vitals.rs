@@ -14,7 +14,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use libprocess::{Address, Event, Node, SpawnError, Upid};
 use serde::{Deserialize, Serialize};
 
-pub use disks::{Directory, OtherDisk};
+pub use disks::{Directory, OtherDisk, TIMEOUT};
 pub use faults::{DockerOutage, Fault, Faults, FormerId};
 pub use outages::Outages;
 
@@ -78,9 +78,22 @@ pub struct Vitals {
     pub unwritable_volumes: Vec<UnmountedVolume>,
     /// How many sandboxes an agent keeps for lack of `--gc_untracked_sandboxes`.
     pub untracked_sandboxes: usize,
+    pub storage: Storage,
     pub faults: Faults,
     /// Why the daemon cannot accept connections.
     pub accepts: Option<Fault>,
+}
+
+/// What an agent finds when it looks at its disks and volumes. Lacks what took too long.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub struct Storage {
+    /// The roots of the MOUNT disks that are no longer mounted.
+    pub unmounted_disks: Vec<String>,
+    /// One warning for each link to a volume that a task has replaced. It names the task's sandbox.
+    pub cut_off_volumes: Vec<String>,
+    /// The empty volumes of Docker tasks that write to an anonymous one.
+    pub unused_volumes: Vec<UnmountedVolume>,
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -158,12 +171,13 @@ impl Disk {
 }
 
 /// Answers requests. `for_master` returns the daemon's own part of the reply, or `None` if the address is not a master's.
-/// `other_agent_id` reads that field from the work directory, and may block.
-pub fn serve(
+/// `other_agent_id` reads that field from the work directory, and may block. `storage` must return within [`TIMEOUT`].
+pub fn serve<F: Future<Output = Storage> + Send + 'static>(
     node: &Node,
     work_dir: Option<PathBuf>,
     for_master: impl Fn(Address) -> Option<Vitals> + Send + 'static,
     other_agent_id: impl Fn() -> Option<String> + Clone + Send + 'static,
+    storage: impl Fn() -> F + Send + 'static,
 ) -> Result<(), SpawnError> {
     let (mut mailbox, node) = (node.spawn_process(PROCESS)?, node.clone());
     tokio::spawn(async move {
@@ -193,8 +207,11 @@ pub fn serve(
             };
             let (node, work_dir) = (node.clone(), work_dir.clone());
             let (meters, other_agent_id) = (meters.clone(), other_agent_id.clone());
+            let storage = storage();
             tokio::spawn(async move {
-                meters.measure(&mut vitals, work_dir, other_agent_id).await;
+                let measure = meters.measure(&mut vitals, work_dir, other_agent_id);
+                let ((), storage) = tokio::join!(measure, storage);
+                vitals.storage = storage;
                 vitals.release = Some(logging::version::RELEASE.to_owned());
                 vitals.build = crate::build_version().git_sha;
                 vitals.certificate_expiry = node.certificate_expiry();

@@ -156,7 +156,8 @@ impl Doctor {
         });
         let answering = doctor.clone();
         let for_master = move |asker| answering.vitals_for(asker);
-        daemon::vitals::serve(node, work_dir, for_master, || None)?;
+        let no_storage = || std::future::ready(Default::default());
+        daemon::vitals::serve(node, work_dir, for_master, || None, no_storage)?;
         metrics::install(metrics, &doctor);
         tokio::spawn(doctor.clone().copy_hostnames());
         // The history has status messages only if every reader of the report may see them.

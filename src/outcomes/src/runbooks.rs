@@ -53,6 +53,7 @@ const RUNBOOKS: &[(&str, &str)] = &[
     ("volumes_undeleted", "disk-full"),
     ("volumes_unmounted", "volume-data"),
     ("volumes_unusable", "reservations-unused"),
+    ("volumes_unused", "volume-data"),
     ("volumes_unwritable", "volume-data"),
     ("work_dir_replaced", "disk-full"),
     ("work_stalled", "task-stuck"),

@@ -15,6 +15,8 @@ use super::{Finding, Inspector, Places, REMEDY};
 pub enum Kept {
     #[error("{0}; {REMEDY}")]
     Diverted(Finding),
+    #[error("{0}; see docs/runbooks/volume-data.md")]
+    CutOff(String),
     #[error("cannot check it for diverted writes: {}", stout::strerror(.0))]
     Unchecked(#[from] io::Error),
 }
@@ -77,6 +79,13 @@ impl RemovalCheck {
 
     /// Whether `path`, which is relative to the work directory, may be collected. Blocks.
     pub fn check_removal(&self, path: &Path) -> Result<(), Kept> {
+        let work_dir = &self.inspector.places.work_dir;
+        let mut cut_off = containerizer::cut_off_volumes(work_dir)?.into_iter();
+        if let Some(found) = cut_off.find(|found| found.starts_with(path)) {
+            let text = containerizer::describe_cut_off(work_dir, &found);
+            return Err(Kept::CutOff(text));
+        }
+
         // A kept sandbox needs its checkpoints, by which the next agent finds its mount points.
         let checkpoints = path.strip_prefix("meta");
         let is_checkpoint = checkpoints.is_ok();

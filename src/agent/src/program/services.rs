@@ -148,6 +148,8 @@ impl Services<'_> {
             self.http_credentials.clone(),
         );
         let (owner, faults) = (Arc::clone(&self.owner), self.faults.clone());
+        let reporter = Arc::new(reporter);
+        let (looking, work_dir) = (Arc::clone(&reporter), self.work_dir.clone());
         daemon::vitals::serve(
             self.node,
             Some(self.work_dir.clone().into()),
@@ -157,6 +159,7 @@ impl Services<'_> {
                 Some(vitals)
             },
             move || owner.check().err().map(|other| other.found),
+            move || Arc::clone(&looking).storage(work_dir.clone().into()),
         )?;
         self.faults.install(&all);
         metrics::install(

@@ -22,6 +22,9 @@ use tokio::sync::mpsc::UnboundedSender;
 use super::{PROCESS_ID, Shell, gateway};
 use crate::recovery;
 
+/// A disk or a Docker daemon that hangs delays the end of a task no longer.
+const STRAY_DATA_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
+
 impl Shell {
     pub(super) fn carry_out(&mut self, effect: Effect) {
         match effect {
@@ -84,7 +87,7 @@ impl Shell {
                     let _ = answered.send(Event::VolumesChecked { ticket, container, refused });
                 });
             }
-            Effect::QueryContainerStatus { ticket, container, task_failed, failed_by_sigkill } => {
+            Effect::QueryContainerStatus { ticket, container, task_failed, failed_by_sigkill, ends_with_volumes } => {
                 if task_failed {
                     self.containerizer.task_failed(container.as_str());
                 }
@@ -95,7 +98,12 @@ impl Shell {
                     self.answer(Event::ContainerStatusIncomplete { ticket });
                 }
                 let status = self.containerizer.status(container.as_str()).map(Box::new);
-                self.answer(Event::ContainerStatus { ticket, status });
+                let answer = Event::ContainerStatus { ticket, status };
+                if ends_with_volumes {
+                    self.answer_after_stray_data(ticket, container, answer);
+                } else {
+                    self.answer(answer);
+                }
             }
             Effect::Hook(call) => self.hooks.start(call, self.answered.clone()),
             Effect::AttachFile { path, virtual_path, user } => self.attach(path, virtual_path, user),
@@ -147,6 +155,18 @@ impl Shell {
     fn answer(&self, event: Event) {
         // This loop reads the other end.
         let _ = self.answered.send(event);
+    }
+
+    fn answer_after_stray_data(&self, ticket: Ticket, container: ContainerId, answer: Event) {
+        let (containerizer, answered) = (self.containerizer.clone(), self.answered.clone());
+        tokio::spawn(async move {
+            let notes = tokio::time::timeout(STRAY_DATA_TIMEOUT, containerizer.stray_data(container.as_str())).await;
+            // The loop may have ended.
+            if let Some(notes) = notes.ok().filter(|notes| !notes.is_empty()) {
+                let _ = answered.send(Event::StrayData { ticket, notes });
+            }
+            let _ = answered.send(answer);
+        });
     }
 
     /// Runs what blocks on another thread; its result is the answer.

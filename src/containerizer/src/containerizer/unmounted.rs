@@ -1,12 +1,18 @@
 //! The lasting volumes that containers run without, or cannot write to, for `mesos doctor`.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::Containerizer;
+use tokio::task::JoinSet;
+
+use crate::concurrency::blocking::{self, Dependency};
 use crate::container::Container;
+use crate::docker::unused_volumes;
 use crate::isolators::filesystem_posix::persistence_id;
 use crate::placement::Placement;
+use crate::steps::cut_off_volumes;
+use crate::{ContainerId, Containerizer};
 
 /// A volume that is not mounted where or how its task or executor asked.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,6 +76,80 @@ impl Containerizer {
         let each = containers.iter();
         each.flat_map(|one| entries(one, Placement::unwritable_warning))
             .collect()
+    }
+
+    /// Those of the `roots` of MOUNT disks that are no mount points.
+    pub async fn unmounted_disks(&self, mut roots: BTreeSet<String>) -> BTreeSet<String> {
+        if roots.is_empty() {
+            return roots;
+        }
+
+        let dependency = Dependency::file_systems(roots.iter().map(PathBuf::from));
+        let look = blocking::run_as("look", dependency, move || {
+            let table = linux::mounts::table().ok()?;
+            roots.retain(|root| match std::fs::canonicalize(root) {
+                Ok(real) => table.iter().all(|mount| mount.target != real),
+                Err(error) => error.kind() == std::io::ErrorKind::NotFound,
+            });
+            Some(roots)
+        });
+        let found = self.driver.job().run(Box::pin(look)).await;
+        found.ok().flatten().unwrap_or_default()
+    }
+
+    /// The paths below the work directory at which tasks have replaced the link to a volume.
+    pub async fn cut_off_volumes(&self) -> BTreeSet<PathBuf> {
+        self.cut_off_after_look_at(self.all_containers()).await
+    }
+
+    async fn cut_off_after_look_at(&self, containers: Vec<Arc<Container>>) -> BTreeSet<PathBuf> {
+        let work_dir = self.config().work_dir.clone();
+        let find = async {
+            for container in containers {
+                self.driver.record_cut_off_volumes(&container).await;
+            }
+            let dependency = Dependency::file_system(&work_dir);
+            blocking::run_as("look", dependency, move || {
+                cut_off_volumes::recorded(&work_dir)
+            })
+            .await
+        };
+        let found = self.driver.job().run(Box::pin(find)).await;
+        found.ok().and_then(Result::ok).unwrap_or_default()
+    }
+
+    /// The empty volumes of Docker containers that write to an anonymous one.
+    pub async fn unused_volumes(&self) -> Vec<UnmountedVolume> {
+        let mut looks = JoinSet::new();
+        for container in self.all_containers() {
+            let this = self.clone();
+            looks.spawn(async move { this.unused_volume(&container).await });
+        }
+        let found = looks.join_all().await.into_iter().flatten();
+        Vec::from_iter(BTreeSet::from_iter(found))
+    }
+
+    async fn unused_volume(&self, container: &Container) -> Option<UnmountedVolume> {
+        let find = Box::pin(unused_volumes::find(self.config(), container));
+        let (id, warning) = self.driver.job().run(find).await?;
+        Some(entry(container, &id, warning))
+    }
+
+    /// For the last status of a task in that container: where its data is, if not in its volumes.
+    pub async fn stray_data(&self, id: &str) -> Vec<String> {
+        // A nested container is gone by then, but its cleanup has looked at it.
+        let container = self.driver.container(id);
+        let looked = Vec::from_iter(container.clone());
+        let paths = self.cut_off_after_look_at(looked).await.into_iter();
+
+        let name = ContainerId::parse(id).value;
+        let own = paths.filter(|path| path.iter().any(|one| *one == *name));
+        let work_dir = &self.config().work_dir;
+        let mut notes = Vec::from_iter(own.map(|path| cut_off_volumes::describe(work_dir, &path)));
+        if let Some(container) = container {
+            notes.extend(self.unused_volume(&container).await.map(|one| one.warning));
+        }
+        notes
     }
 
     fn all_containers(&self) -> Vec<Arc<Container>> {

@@ -88,6 +88,7 @@ impl Driver {
                     has_survivors: entry.has_survivors,
                 };
                 let work = async move {
+                    driver.record_cut_off_volumes(&container).await;
                     for leftover in driver.steps.clean_up(&container, cause, killed).await {
                         driver.retry(&container.id, leftover);
                     }
@@ -97,6 +98,13 @@ impl Driver {
             }
         }
         Some(())
+    }
+
+    pub async fn record_cut_off_volumes(&self, container: &Arc<Container>) {
+        let parent = container.id.parent.as_ref();
+        let parent = parent.and_then(|id| self.container(&id.to_string()));
+        crate::steps::cut_off_volumes::record(&self.steps.config, container, parent.as_deref())
+            .await;
     }
 
     fn run_launch_step(

@@ -12,7 +12,7 @@ use tokio::sync::Mutex;
 use super::{Disk, Vitals};
 
 /// Less than a master waits for the reply.
-const TIMEOUT: Duration = Duration::from_secs(1);
+pub const TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct Directory {

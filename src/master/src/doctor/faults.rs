@@ -27,17 +27,27 @@ pub(super) fn describe(action: &str, fault: &Fault, sees_all: bool) -> String {
 }
 
 fn data_disks(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
-    let evidence = daemons.iter().filter_map(|daemon| {
-        let fault = daemon.vitals?.faults.data_disk.as_ref()?;
-        Some(daemon.evidence(&describe("creating a volume", fault, sees_all)))
-    });
+    let mut evidence = Vec::new();
+    for (daemon, vitals) in daemons.iter().filter_map(|one| Some((one, one.vitals?))) {
+        let fault = vitals.faults.data_disk.iter();
+        let failed = fault.map(|fault| describe("creating a volume", fault, sees_all));
+        let unmounted = vitals
+            .storage
+            .unmounted_disks
+            .iter()
+            .map(|root| match sees_all {
+                true => format!("its disk {root} is not mounted"),
+                false => "one of its disks is not mounted".to_owned(),
+            });
+        evidence.extend(failed.chain(unmounted).map(|line| daemon.evidence(&line)));
+    }
     report.add(
         "data_disk_failing",
         Warning,
-        "Agents cannot create volumes on their data disks, so later operations wait.",
+        "Agents cannot use their data disks, so operations wait or tasks fail.",
         evidence,
-        "Free space on the named disk, or repair it. The agent then continues by itself. If the \
-         finding stays, restart the agent.",
+        "Mount the named disk, free space on it, or repair it. The agent then continues by \
+         itself. If the finding stays although the disk is mounted, restart the agent.",
     );
 }
 

@@ -13,7 +13,7 @@ const MOST_OPEN: usize = 50;
 const LONGEST_TEXT: usize = 600;
 
 /// That an object has one of these findings says something about tasks, roles or settings that ACLs may hide.
-const REVEALING: [&str; 11] = [
+const REVEALING: [&str; 12] = [
     "agent_id_changed",
     "agents_unused",
     "quota_too_low",
@@ -22,6 +22,7 @@ const REVEALING: [&str; 11] = [
     "reservations_unusable",
     "volumes_unusable",
     "volumes_unmounted",
+    "volumes_unused",
     "volumes_unwritable",
     "subroles_outside_quota",
     "hosts_unmatched",

@@ -19,6 +19,7 @@ use super::silence::Silence;
 pub(super) fn check(report: &mut Report, scene: &Scene<'_>) {
     unmounted_volumes(report, scene);
     unwritable_volumes(report, scene);
+    unused_volumes(report, scene);
     untracked_sandboxes(report, scene);
 }
 
@@ -83,6 +84,8 @@ fn unmounted_volumes(report: &mut Report, scene: &Scene<'_>) {
             }
         }
 
+        evidence.extend(cut_off(scene, agent));
+
         if unchecked > 0 {
             unknown.push(format!(
                 "Whether agent {host} has mounted {} with a '/' in the path: it did not reply.",
@@ -98,7 +101,43 @@ fn unmounted_volumes(report: &mut Report, scene: &Scene<'_>) {
         "Tasks run without their volumes, so their data is not kept.",
         evidence,
         "Save the data from the sandbox or the container before the task ends. Then remove the \
-         cause, relaunch the task, and restore the data.",
+         cause, relaunch the task, and restore the data. If the task has a user, run 'chown USER \
+         VOLUME' after a restore as root.",
+    );
+}
+
+/// These outlast their tasks and frameworks, so no ACL of those can decide who sees the paths.
+fn cut_off(scene: &Scene<'_>, agent: &Agent) -> Vec<Evidence> {
+    let vitals = scene.vitals(agent).into_iter();
+    let warnings = vitals.flat_map(|vitals| &vitals.storage.cut_off_volumes);
+    let line = |warning: &String| {
+        let text = match scene.reader.sees_all {
+            true => warning,
+            false => {
+                "A task has replaced its link to a persistent volume; the agent's log names it"
+            }
+        };
+        Object::agent(agent).with(format!("agent {}: {text}", agent.info.hostname()))
+    };
+    let shown = if scene.reader.sees_all { usize::MAX } else { 1 };
+    warnings.take(shown).map(line).collect()
+}
+
+fn unused_volumes(report: &mut Report, scene: &Scene<'_>) {
+    let mut evidence = Vec::new();
+    for agent in scene.state.agents.values() {
+        if let Some(vitals) = scene.vitals(agent) {
+            evidence.extend(reported(scene, agent, &vitals.storage.unused_volumes));
+        }
+    }
+
+    report.add(
+        "volumes_unused",
+        Warning,
+        "Docker tasks may keep their data outside their persistent volumes.",
+        evidence,
+        "If the VOLUME has the task's data, save that before the task ends, and mount the \
+         persistent volume at that path. Scratch files need no action.",
     );
 }
 
@@ -115,7 +154,8 @@ fn unwritable_volumes(report: &mut Report, scene: &Scene<'_>) {
         Warning,
         "Tasks in groups cannot write to their persistent volumes.",
         evidence,
-        "If the task only reads, give its volume the mode RO. Otherwise run the task as its \
+        "If the task only reads, give its volume the mode RO. If root has restored the volume's \
+         files, run 'chown USER VOLUME' on its directory. Otherwise run the task as its \
          executor's user.",
     );
 }

@@ -250,9 +250,24 @@ impl Agent {
         let hook = self.config.hooks.then(|| self.ask_for_status(&update, Hooked::Query(framework.clone(), task.clone())));
         let task_failed = update.status.state == TaskState::TaskFailed as i32 || update.status.healthy == Some(false);
         let failed_by_sigkill = failed_by_sigkill(&update.status);
+        let has_volumes = |executor: Arc<Executor>| {
+            let of_task = executor.launched_tasks.get(&task).into_iter().flat_map(|task| &task.resources);
+            of_task.chain(&executor.info.resources).any(|one| one.disk.as_ref().is_some_and(|disk| disk.persistence.is_some()))
+        };
+        let ends_with_volumes = is_terminal(update.status.state) && self.executor(&framework, executor).is_some_and(has_volumes);
         let query = StatusQuery { ticket, hook, update, source, executor: executor.clone(), answer: None, outdated: false, incomplete: false };
         self.status_queries.entry((framework, task)).or_default().push_back(query);
-        self.effects.push(Effect::QueryContainerStatus { ticket, container, task_failed, failed_by_sigkill });
+        self.effects.push(Effect::QueryContainerStatus { ticket, container, task_failed, failed_by_sigkill, ends_with_volumes });
+    }
+
+    /// The task's state stays, and its message keeps its start. Clients read the exit status up to the semicolon.
+    pub(in crate::agent) fn stray_data(&mut self, ticket: Ticket, notes: Vec<String>) {
+        let Some(Continuation::ContainerStatus { framework, task }) = self.continuations.get(&ticket) else { return };
+        let queries = self.status_queries.get_mut(&(framework.clone(), task.clone()));
+        if let Some(query) = queries.into_iter().flatten().find(|query| query.ticket == ticket) {
+            let message = &mut query.update.status.message;
+            *message = Some(Vec::from_iter(message.take().into_iter().chain(notes)).join("; "));
+        }
     }
 
     /// An executor can report a task's end before the kernel reports the cause. The task then ends as it would have
