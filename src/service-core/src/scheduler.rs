@@ -183,6 +183,8 @@ pub struct Scheduler {
     /// The agent that the update last reported waiting for.
     awaited_agent: Option<String>,
     agent_timeout: Option<Duration>,
+    /// Of all known versions, because an old replica stops with its own.
+    longest_grace_period: Duration,
     /// The tasks whose failure does not end an update.
     excused: BTreeSet<String>,
     /// The first reboot that has ended a new replica during the update.
@@ -228,8 +230,12 @@ impl Scheduler {
             )
             .collect();
 
+        let versions = start.history.iter().chain([&template]);
+        let grace_periods = versions.filter_map(|version| version.definition.grace_period);
+
         Self {
             goal,
+            longest_grace_period: grace_periods.fold(RECONCILE_INTERVAL, Duration::max),
             is_offered_gpus: template.definition.gpus.is_some(),
             allowed_agents: BTreeSet::new(),
             placement: Placement::new(pulls, seed),
@@ -351,9 +357,10 @@ impl Scheduler {
         self.set_deadlines_of_silent_tasks();
         for task in self.tasks.values_mut() {
             task.unconfirmed_since.get_or_insert(self.now);
-            if self.goal == Goal::Stop {
-                self.effects.push(Effect::Kill(task.clone()));
-            }
+        }
+        if self.goal == Goal::Stop {
+            let tasks: Vec<_> = self.tasks.values().cloned().collect();
+            tasks.into_iter().for_each(|task| self.repeat_kill(task));
         }
         // Only the first form reports a launch that was lost, and only the second a task that we have forgotten.
         if !self.tasks.is_empty() {

@@ -4,7 +4,8 @@
 //! not asked to stop before docker knows it.
 //!
 //! Differences from upstream: the executor ends as soon as the last status is acknowledged; a `docker stop` that failed
-//! or hangs is repeated whoever wanted the kill, and a grace period is not begun anew by that; a task may have a check.
+//! or hangs is repeated whoever wanted the kill, and a grace period is not begun anew by that; a repeated kill sends no
+//! second stop signal; a task may have a check.
 
 mod ending;
 mod pause;
@@ -124,6 +125,10 @@ struct Kill {
     begun: bool,
     /// Whether the daemon hangs, so that the executor sends the signals itself.
     direct: bool,
+    /// Since when `docker stop` runs, unless it has failed at once.
+    stopping_since: Option<Instant>,
+    /// Whether the task has had its stop signal, although `docker stop` has lost the daemon.
+    is_signaled: bool,
     /// When to tell it again.
     again: Option<Instant>,
 }
@@ -323,9 +328,12 @@ impl DockerExecutor {
     }
 
     /// The connection to the Docker daemon is lost. The container may still run.
-    pub(super) fn detach(&mut self) -> Vec<Effect> {
+    pub(super) fn detach(&mut self, now: Now) -> Vec<Effect> {
         self.log(Severity::Warning, "Lost the connection to the Docker daemon; leaving the container running and reconnecting");
         (self.detached, self.ended) = (true, None);
+        if let Some(kill) = &mut self.kill {
+            kill.is_signaled |= kill.has_reached_daemon(now);
+        }
         self.outage_effects.push(OutageEffect::PauseCommandChecks);
         std::mem::take(&mut self.effects)
     }

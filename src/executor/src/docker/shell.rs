@@ -37,7 +37,7 @@ use crate::{Environment, Failed, Notice, Transport, processes, v0};
 const POLL_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// How long the daemon may take to respond before a kill goes on without it.
-const PING_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
+pub(super) const PING_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
 
 /// The exit codes of a `docker run` that has lost the daemon. A container can have them too.
 const CLIENT_FAILURES: [i32; 2] = [1, 125];
@@ -428,7 +428,7 @@ impl Shell<'_> {
                 return self.decide(now, Input::Ended(status));
             }
             // A daemon that shuts down may report an exit code for a container that still runs.
-            Change::Ended(_) | Change::Detached => self.executor.detach(),
+            Change::Ended(_) | Change::Detached => self.executor.detach(program::now(now)),
         };
         self.execute(now, effects);
     }

@@ -26,7 +26,7 @@ impl Scheduler {
             if task.phase != Phase::Stopping {
                 self.kill(&task.id, Report::Surplus);
             } else if task.is_killed {
-                self.effects.push(Effect::Kill(task));
+                self.repeat_kill(task);
             }
         }
     }
@@ -64,7 +64,7 @@ impl Scheduler {
 
         let (killed, mut useless): (Vec<_>, Vec<_>) =
             self.useless().cloned().partition(|task| task.is_killed);
-        self.effects.extend(killed.into_iter().map(Effect::Kill));
+        killed.into_iter().for_each(|task| self.repeat_kill(task));
 
         // A lower count takes effect in a new scheduler, which inherits the replicas. Any other
         // surplus is a returned replica, which may recover before its replacement ever works.

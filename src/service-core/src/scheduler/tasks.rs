@@ -50,6 +50,8 @@ pub struct Task {
     pub(super) image_source: ImageSource,
     /// Whether this process has sent a KILL, which it must repeat.
     pub(super) is_killed: bool,
+    /// When this process first heard of TASK_KILLING.
+    pub(super) killing_since: Option<Duration>,
 }
 
 impl Task {
@@ -161,6 +163,8 @@ impl Scheduler {
 
         if phase == Phase::Running {
             task.running_since.get_or_insert(self.now);
+        } else if phase == Phase::Stopping {
+            task.killing_since.get_or_insert(self.now);
         }
         let before = (task.phase, task.healthy);
         task.phase = task.phase.max(phase);
@@ -243,6 +247,15 @@ impl Scheduler {
             || self.live().any(|other| {
                 other.agent != agent && self.is_healthy(other) && other.changed_at < last_retry
             })
+    }
+
+    /// The Docker executors of Apache Mesos and of 0.11 send SIGTERM again at each KILL, which makes
+    /// a worker abandon its job. So a task that is known to stop has its grace period undisturbed.
+    pub(super) fn repeat_kill(&mut self, task: Task) {
+        let is_over = |since: Duration| self.now >= since + self.longest_grace_period;
+        if task.killing_since.is_none_or(is_over) {
+            self.effects.push(Effect::Kill(task));
+        }
     }
 
     pub(super) fn enforce_time_limit(&mut self) {

@@ -1,6 +1,7 @@
 //! Runs the scheduler against a model of a cluster, in scripted scenarios and under seeded faults.
 
 mod control;
+mod kills;
 mod model;
 mod updates;
 mod volumes;

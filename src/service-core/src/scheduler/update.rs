@@ -259,8 +259,8 @@ impl Scheduler {
         let serving = self.count_serving(agents, false);
         let killed = self.tasks.values().filter(|task| task.is_killed);
         let due = killed.filter(|task| serving + 1 >= wanted || !self.passes_check(task));
-        let kills: Vec<_> = due.cloned().map(Effect::Kill).collect();
-        self.effects.extend(kills);
+        let due: Vec<_> = due.cloned().collect();
+        due.into_iter().for_each(|task| self.repeat_kill(task));
     }
 }
 

@@ -13,6 +13,7 @@ use stout::Duration;
 use super::{Cause, DockerExecutor, Effect, INSPECT_PATIENCE, Kill, OutageEffect, Phase};
 use crate::clock::Now;
 use crate::command::knows_killing;
+use crate::docker::shell::PING_TIMEOUT;
 
 /// How long after a `docker stop` that failed, or should have come back, the next one follows.
 const KILL_RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -22,6 +23,13 @@ const NOTICE_PATIENCE: Duration = Duration::from_secs(60);
 const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 /// What is left of the agent's grace period to tell about the end.
 const FAREWELL: Duration = Duration::from_secs(2);
+
+impl Kill {
+    /// A daemon that runs sends the stop signal at once, and then lets `docker stop` wait.
+    pub(super) fn has_reached_daemon(&self, now: Now) -> bool {
+        !self.direct && self.stopping_since.is_some_and(|since| now.instant >= since + PING_TIMEOUT)
+    }
+}
 
 impl DockerExecutor {
     pub(super) fn grace_period(&self, asked: Option<&KillPolicy>) -> Duration {
@@ -58,15 +66,22 @@ impl DockerExecutor {
         self.kill(now, Duration::from_nanos(grace.max(0)), Cause::Asked);
     }
 
-    /// A repeated kill can only shorten the grace period.
+    /// A repeated kill can only shorten the grace period. Workers take a second signal as the order to abandon their job.
     pub(super) fn kill(&mut self, now: Now, grace: Duration, cause: Cause) {
         if !matches!(self.phase, Phase::Starting | Phase::Running) {
             return;
         }
         self.completion = None;
-        let kill = self.kill.get_or_insert(Kill { cause, grace, end: None, begun: false, direct: false, again: None });
+        let new = Kill { cause, grace, end: None, begun: false, direct: false, stopping_since: None, is_signaled: false, again: None };
+        let kill = self.kill.get_or_insert(new);
         kill.grace = kill.grace.min(grace);
-        kill.end = kill.end.map(|end| end.min(now.instant + grace.to_std()));
+        if kill.begun {
+            let end = now.instant + grace.to_std();
+            if kill.end.is_some_and(|earlier| end < earlier) {
+                (kill.end, kill.again) = (Some(end), kill.again.map(|again| again.min(end)));
+            }
+            return;
+        }
         if self.phase == Phase::Running {
             self.begin_kill(now);
         } else {
@@ -90,11 +105,18 @@ impl DockerExecutor {
         }
         let end = *kill.end.get_or_insert(now.instant + kill.grace.to_std());
         let rest = end.saturating_duration_since(now.instant);
+        if kill.is_signaled && !rest.is_zero() {
+            self.kill = Some(Kill { again: Some(end), ..kill });
+            return;
+        }
         kill.again = Some(now.instant + rest + KILL_RETRY_INTERVAL.to_std());
         // A daemon can hang for one container and still respond to pings.
         kill.direct |= now.instant >= end + KILL_RETRY_INTERVAL.to_std();
+        // A second `docker stop` would send the stop signal again before SIGKILL.
+        kill.direct |= rest.is_zero() && kill.stopping_since.is_some();
         // The executor may be unable to signal the process, so Docker is asked again after the grace period.
         if !self.detached && (!kill.direct || rest.is_zero()) {
+            kill.stopping_since = Some(now.instant);
             self.effects.push(Effect::Stop(Duration::from_nanos(i64::try_from(rest.as_nanos()).unwrap_or(i64::MAX))));
         }
         if self.detached || kill.direct {
@@ -122,6 +144,7 @@ impl DockerExecutor {
     pub(super) fn not_stopped(&mut self, now: Now, why: &str) {
         let Some(kill) = self.kill.as_mut().filter(|_| self.phase == Phase::Running) else { return };
         kill.again = Some(now.instant + KILL_RETRY_INTERVAL.to_std());
+        kill.stopping_since = kill.stopping_since.filter(|_| kill.has_reached_daemon(now));
         self.log(Severity::Error, format!("Failed to stop the container, retrying in {KILL_RETRY_INTERVAL}: {why}"));
     }
 

@@ -65,6 +65,11 @@ impl Harness {
         self.event(&format!(r#"{{"type":"KILL","kill":{{"task_id":{{"value":"t"}}{policy}}}}}"#));
     }
 
+    fn detach(&mut self) {
+        let now = Now { instant: self.start + self.elapsed, unix: 1000.0 };
+        self.apply(|executor| executor.detach(now));
+    }
+
     /// Lets time pass, stopping wherever a timeout is due.
     fn advance(&mut self, seconds: u64) {
         let end = self.elapsed + Std::from_secs(seconds);
@@ -226,7 +231,41 @@ fn a_repeated_kill_brings_its_own_grace_period() {
     h.kill("");
     h.trace();
     h.kill(r#","kill_policy":{"grace_period":{"nanoseconds":1000000000}}"#);
-    assert_eq!(h.trace(), ["docker stop -t 1secs"]);
+    assert_eq!(h.trace(), [""; 0]);
+    h.advance(1);
+    assert_eq!(h.trace(), ["docker stop -t 0ns", "SendKillSignal"]);
+}
+
+#[test]
+fn repeated_kills_send_one_stop_signal_with_or_without_the_daemon() {
+    for (is_detached, signal) in [(false, "docker stop -t 5secs"), (true, "SendStopSignal")] {
+        let mut h = Harness::running("");
+        if is_detached {
+            h.detach();
+        }
+        h.trace();
+        for _ in 0..4 {
+            h.kill("");
+            h.advance(1);
+        }
+        assert_eq!(h.trace(), ["TASK_KILLING", "stop checks", signal]);
+    }
+}
+
+#[test]
+fn a_daemon_that_is_lost_during_the_grace_period_brings_no_second_stop_signal() {
+    for (seconds, expected) in [(0, &["SendStopSignal"][..]), (10, &[])] {
+        let mut h = Harness::running(r#","kill_policy":{"grace_period":{"nanoseconds":60000000000}}"#);
+        h.kill("");
+        h.advance(seconds);
+        h.input(Input::NotStopped("EOF".to_owned()));
+        h.detach();
+        h.trace();
+        h.advance(59 - seconds);
+        assert_eq!(h.trace(), expected);
+        h.advance(1);
+        assert_eq!(h.trace(), ["SendKillSignal"]);
+    }
 }
 
 // upstream: DockerContainerizerTest.ROOT_DOCKER_MaxCompletionTime
@@ -289,7 +328,7 @@ fn a_shutdown_leaves_time_to_tell_about_the_end() {
 #[test]
 fn a_task_outlives_the_connection_to_the_daemon() {
     let mut h = Harness::running("");
-    h.apply(DockerExecutor::detach);
+    h.detach();
     h.advance(3600);
     h.apply(DockerExecutor::attach);
     assert_eq!(h.trace(), ["PauseCommandChecks", "ResumeChecks"]);
@@ -300,7 +339,7 @@ fn a_task_outlives_the_connection_to_the_daemon() {
 #[test]
 fn a_task_that_ended_without_the_daemon_is_not_checked_again() {
     let mut h = Harness::running("");
-    h.apply(DockerExecutor::detach);
+    h.detach();
     h.input(Input::ProcessEnded);
     h.apply(DockerExecutor::attach);
     h.input(Input::Ended(EXITED));
@@ -311,7 +350,7 @@ fn a_task_that_ended_without_the_daemon_is_not_checked_again() {
 fn a_container_that_runs_after_docker_run_has_failed_is_running() {
     let mut h = Harness::starting("");
     h.input(Input::Ended(wait_status::from_exit_code(125)));
-    h.apply(DockerExecutor::detach);
+    h.detach();
     h.trace();
     h.input(Input::Inspected(found()));
     h.advance(3600);
@@ -321,7 +360,7 @@ fn a_container_that_runs_after_docker_run_has_failed_is_running() {
 #[test]
 fn without_the_daemon_a_kill_uses_signals_and_keeps_the_grace_period() {
     let mut h = Harness::running("");
-    h.apply(DockerExecutor::detach);
+    h.detach();
     h.trace();
     h.kill("");
     h.advance(4);
@@ -362,7 +401,7 @@ fn with_a_daemon_that_hangs_a_kill_uses_signals_and_keeps_the_grace_period() {
 #[test]
 fn repeated_kills_do_not_postpone_sigkill() {
     let mut h = Harness::running("");
-    h.apply(DockerExecutor::detach);
+    h.detach();
     for _ in 0..5 {
         h.kill("");
         h.advance(1);

@@ -1,0 +1,55 @@
+//! When a KILL is repeated.
+
+use proto::mesos::v1::{AgentId, TaskId};
+
+use super::*;
+use crate::Definition;
+use crate::capacity::Agents;
+use crate::scheduler::{Effect, Scheduler, Start, Task};
+use crate::template::Template;
+
+/// The seconds at which a task that reports `state` after its first KILL gets a KILL.
+fn times_of_kills(goal: Goal, state: TaskState) -> Vec<u64> {
+    let template = Template::new(&Definition::of("--name web --grace-period 1m -- work"));
+    let start = Start {
+        tasks: vec![Task::new("task", "agent")],
+        ..Start::default()
+    };
+    let mut scheduler = Scheduler::new(goal, template.into(), start, 1);
+    let update = |state: TaskState| {
+        Input::Update(Box::new(TaskStatus {
+            task_id: TaskId {
+                value: "task".to_owned(),
+            },
+            agent_id: Some(AgentId {
+                value: "agent".to_owned(),
+            }),
+            state: state.into(),
+            ..TaskStatus::default()
+        }))
+    };
+
+    let mut times = Vec::new();
+    for second in 0..90 {
+        let reported = times.first().map_or(TaskState::TaskRunning, |_| state);
+        let subscribed = (second == 0).then_some(Input::Subscribed);
+        let others = [update(reported), Input::Agents(Agents::default())];
+        for input in subscribed.into_iter().chain(others) {
+            let effects = scheduler.handle(Duration::from_secs(second), input);
+            let kills = effects.iter().filter(|one| matches!(one, Effect::Kill(_)));
+            times.extend(kills.map(|_| second));
+        }
+    }
+    times
+}
+
+#[test]
+fn a_kill_is_repeated_soon_if_it_was_lost_and_otherwise_after_the_grace_period() {
+    for goal in [Goal::Stop, Goal::Replicas(0)] {
+        let lost = times_of_kills(goal, TaskState::TaskRunning);
+        assert!(lost[1] - lost[0] <= 15, "{lost:?}");
+
+        let heard = times_of_kills(goal, TaskState::TaskKilling);
+        assert!(heard[1] - heard[0] >= 60, "{heard:?}");
+    }
+}
