@@ -29,7 +29,7 @@ def test_a_task_gets_its_secret_variables_and_no_status_or_argument_shows_them(t
         assert site.reaches(task, "TASK_RUNNING")["data"]
         eventually(lambda: site.output(task) == "hunter2,hunter2\nagain,given,\n", 60, "the task has its variables")
         for name, cause in (("lines", "would be visible in the arguments"), ("missing", "there is no such secret")):
-            assert cause in site.reaches(site.launch("true", container(), environment=environment(A=reference(name))), "TASK_FAILED")["message"]
+            assert cause in site.reaches(site.launch("true", container(), environment=environment(HOME=reference(name))), "TASK_FAILED")["message"]
         assert leaks(site, "hunter2") == [] and "hunter2" not in str(dockerd.calls("run"))
         dockerd.docker("kill", *dockerd.docker("ps", "-q").split())
 

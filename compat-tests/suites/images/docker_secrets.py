@@ -13,6 +13,7 @@ from harness.batch import Json
 from harness.cluster import BIN_DIR, plain_environment
 from harness.docker_tasks import REASON, container, daemon  # noqa: F401
 from harness.linux_agent import LinuxAgent, linux_agent, secret
+from harness.long import long
 from harness.plugins import Plugin, modules
 from harness.preflight import preflight
 from harness.scripted_registry import Registry
@@ -60,10 +61,13 @@ def launch_executor(site: LinuxAgent, name: str, variables: Json) -> None:
 
 
 def test_a_value_reaches_the_task_and_no_argument_log_or_status(site: LinuxAgent) -> None:
-    variables = environment(A=secret("hunter2"), TLS_KEY=secret("hunter2\nagain"))
-    task = site.launch('echo "$A,$TLS_KEY"; sleep 1000', container(), environment=variables)
+    variables = environment(A=secret("hunter2"), URL=secret("hunter2\n"))
+    variables["variables"].append({"name": "ID_RSA", "value": "plain\nkey"})
+    task = site.launch('echo "$A,$URL,$ID_RSA"; sleep 1000', container(), environment=variables)
     inspected = base64.b64decode(site.reaches(task, "TASK_RUNNING")["data"]).decode()
-    eventually(lambda: site.output(task) == "hunter2,hunter2\nagain\n", 60, "it has its variables")
+    expected = "hunter2,hunter2\n,plain\nkey\n"
+    eventually(lambda: site.output(task) == expected, 60, "it has its variables")
+    assert "ID_RSA=" not in str(dockerd.calls("run"))
 
     (stderr,) = site.agent.work_dir.glob(f"slaves/*/*/*/executors/{task}/runs/latest/stderr")
     texts = [inspected, stderr.read_text(), site.agent.log(), str(dockerd.calls("run"))]
@@ -71,11 +75,32 @@ def test_a_value_reaches_the_task_and_no_argument_log_or_status(site: LinuxAgent
     site.kill(task)
 
 
+@long
+def test_preflight_names_a_variable_that_an_unprivileged_container_cannot_get() -> None:
+    key = {"variables": [{"name": "ID_RSA", "value": "a\nb"}]}
+    with linux_agent(None, **DOCKER) as site:
+        task = site.launch("sleep 1000", container(), environment=key, user="nobody")
+        site.reaches(task, "TASK_RUNNING")
+
+        def names_it(*flags: str) -> bool:
+            return "'ID_RSA'" in str(preflight("agent", *site.agent.arguments(), *flags, status=0))
+
+        assert not names_it() and names_it("--docker_unprivileged")
+        assert not names_it("--docker_unprivileged", "--disabled_guards=docker_environment")
+        site.batch.scheduler.kill(task, kill_policy={"grace_period": {"nanoseconds": 0}})
+        site.reaches(task, "TASK_KILLED")
+
+    with linux_agent(None, **DOCKER, docker_unprivileged="true") as site:
+        task = site.launch("echo ran", container(), environment=key, user="nobody")
+        message = site.reaches(task, "TASK_FAILED")["message"]
+        assert "'ID_RSA'" in message and "line break" in message and not site.output(task)
+
+
 def test_a_secret_that_cannot_be_delivered_fails_its_task(site: LinuxAgent) -> None:
     for given, cause in (reference("db"), "cannot resolve references"), (secret("a\nb"), "visible"):
-        task = site.launch("echo ran", container(), environment=environment(A=given))
+        task = site.launch("echo ran", container(), environment=environment(HOME=given))
         message = site.reaches(task, "TASK_FAILED")["message"]
-        assert "secret variable 'A'" in message and cause in message and not site.output(task)
+        assert "secret variable 'HOME'" in message and cause in message and not site.output(task)
 
     source = {"type": "SECRET", "secret": secret("hunter2")}
     volume = {"mode": "RO", "container_path": "key", "source": source}

@@ -41,11 +41,11 @@ impl Docker {
     pub fn run(&self, run: &Run<'_>) -> Result<Invocation, String> {
         let mut command = self.command(["run"]);
         command.extend(run.arguments()?);
-        let mut variables = Variables::of(run);
+        let (variables, mut warnings) = (Variables::of(run)?, Vec::new());
         if run.container.docker.iter().flat_map(|docker| &docker.parameters).any(crate::run::is_restart_policy) {
-            variables.warnings.push("Ignoring the Docker parameter 'restart': a container must not outlive its task".to_owned());
+            warnings.push("Ignoring the Docker parameter 'restart': a container must not outlive its task".to_owned());
         }
-        Ok(Invocation { words: command, input: variables.file, environment: variables.inherited, warnings: variables.warnings })
+        Ok(Invocation { words: command, input: variables.file, environment: variables.inherited, warnings })
     }
 
     /// Asks a container to end, and kills it after `patience`.

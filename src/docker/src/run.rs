@@ -69,7 +69,7 @@ impl Run<'_> {
         let mut arguments = Vec::new();
         let mut add = |name: &str, value: String| arguments.extend([name.to_owned(), value]);
         self.limits().into_iter().for_each(|(name, value)| add(name, value.to_string()));
-        let variables = variables::Variables::of(self);
+        let variables = variables::Variables::of(self)?;
         variables.arguments.into_iter().for_each(|variable| add("-e", variable));
         if let Some(user) = self.user {
             add("--user", user.to_owned());

@@ -129,8 +129,8 @@ pub fn docker_variables(command: &CommandInfo) -> Result<BTreeMap<String, String
     {
         return Err(format!(
             "The secret variable '{name}' would be visible in the arguments of 'docker run': it \
-             does not fit on a line of an --env-file, or is a proxy setting without credentials. \
-             Give it a name that ends in _SECRET"
+             is a proxy setting without credentials, or has a line break and a name that the \
+             Docker client reads. Give it another name"
         ));
     }
     Ok(variables)

@@ -165,12 +165,17 @@ fn the_last_parameter_that_names_a_network_is_the_only_network() {
 
 #[test]
 fn docker_inherits_no_variable_that_could_steer_it() {
-    let mut task = task("", "");
-    task.environment = ["LD_PRELOAD", "PATH", "DOCKER_KEY", "A=B_KEY", "TLS_KEY"].map(|name| (name.to_owned(), "a\nb".to_owned())).into();
-    task.environment.insert("MESOS_EXECUTOR_AUTHENTICATION_TOKEN".to_owned(), "t".to_owned());
-    let variables = variables::Variables::of(&Run { hide_variables: true, ..task.run() });
-    assert_eq!(variables.inherited, [("TLS_KEY".to_owned(), "a\nb".to_owned())]);
-    assert_eq!(variables.file, "MESOS_EXECUTOR_AUTHENTICATION_TOKEN=t\n");
+    let inherits = |name: &str, user: Option<&str>| {
+        let mut task = task("", "");
+        task.environment = [(name, "a\nb"), ("MESOS_EXECUTOR_AUTHENTICATION_TOKEN", "t")].map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let Ok(variables) = variables::Variables::of(&Run { hide_variables: true, user, ..task.run() }) else { return false };
+        assert_eq!(variables.inherited, [(name.to_owned(), "a\nb".to_owned())]);
+        assert_eq!(variables.file, "MESOS_EXECUTOR_AUTHENTICATION_TOKEN=t\n");
+        true
+    };
+    let names = ["LD_PRELOAD", "PATH", "DOCKER_CONFIG", "A=B_KEY", "DOCKER_KEY", "ID_RSA", "TLS_KEY"];
+    assert_eq!(Vec::from_iter(names.into_iter().filter(|name| inherits(name, None))), ["DOCKER_KEY", "ID_RSA", "TLS_KEY"]);
+    assert_eq!(Vec::from_iter(names.into_iter().filter(|name| inherits(name, Some("1:1")))), ["TLS_KEY"]);
 }
 
 // upstream: DockerContainerizerTest.ROOT_DOCKER_DefaultDNS

@@ -5,8 +5,10 @@
 //! | what Mesos says about the container | argument |
 //! | a proxy setting | argument, or docker's own environment if it has credentials |
 //! | fits a line of an `--env-file` | that file |
-//! | does not, and is named like a secret | docker's own environment |
-//! | any other | argument: under any name, it could steer docker, which runs as root |
+//! | does not, and cannot steer docker | docker's own environment |
+//! | any other | none: the launch fails |
+//!
+//! Docker runs as root. So with `--docker_unprivileged`, only the names of secrets count as harmless.
 
 use super::Run;
 
@@ -34,6 +36,26 @@ const SECRETS: &[&str] = &[
     "YML",
 ];
 
+/// What docker itself reads. Whoever can launch a privileged container gains nothing by others.
+const STEERING: &[&str] = &[
+    "DOCKER_API_VERSION",
+    "DOCKER_AUTH_CONFIG",
+    "DOCKER_CERT_PATH",
+    "DOCKER_CONFIG",
+    "DOCKER_CONTENT_TRUST",
+    "DOCKER_CONTEXT",
+    "DOCKER_CUSTOM_HEADERS",
+    "DOCKER_DEFAULT_PLATFORM",
+    "DOCKER_HOST",
+    "DOCKER_TLS",
+    "DOCKER_TLS_VERIFY",
+    "HOME",
+    "LD_AUDIT",
+    "LD_LIBRARY_PATH",
+    "LD_PRELOAD",
+    "PATH",
+];
+
 /// Docker sets these from `proxies` in its configuration, which overrides `--env-file` but not `-e`.
 const PROXIES: [&str; 5] = [
     "ALL_PROXY",
@@ -52,8 +74,6 @@ pub struct Variables {
     pub file: String,
     /// For docker's environment.
     pub inherited: Vec<(String, String)>,
-    /// One for each variable that could not be hidden.
-    pub warnings: Vec<String>,
 }
 
 fn fits_line(name: &str, value: &str) -> bool {
@@ -76,23 +96,42 @@ fn is_named_like_secret(name: &str) -> bool {
         && !["DOCKER_", "OTEL_"].iter().any(|own| name.starts_with(own))
 }
 
-/// Whether a variable can be kept out of the arguments.
-pub fn can_hide(name: &str, value: &str) -> bool {
-    if PROXIES.iter().any(|proxy| proxy.eq_ignore_ascii_case(name)) {
-        return value.contains('@');
-    }
-    fits_line(name, value) || is_named_like_secret(name)
+fn is_proxy(name: &str) -> bool {
+    PROXIES.iter().any(|proxy| proxy.eq_ignore_ascii_case(name))
 }
 
-fn exposed(name: &str) -> String {
-    format!(
-        "Every user of this machine can read the variable {name:?} in the list of processes: it fits no line of an --env-file. A name that ends in _SECRET hides it"
-    )
+/// Whether a variable can be kept out of the arguments. [`check_variable`] has the last word.
+pub fn can_hide(name: &str, value: &str) -> bool {
+    if is_proxy(name) {
+        return value.contains('@');
+    }
+    check_variable(name, value, false).is_ok()
+}
+
+/// Refuses a task's variable that only an argument could carry.
+pub fn check_variable(name: &str, value: &str, is_unprivileged: bool) -> Result<(), String> {
+    if is_proxy(name) || fits_line(name, value) || is_named_like_secret(name) {
+        return Ok(());
+    }
+    let reason = if is_unprivileged {
+        "the agent runs with --docker_unprivileged"
+    } else if STEERING.contains(&name) || name.is_empty() || name.contains('=') {
+        "the Docker client would misread its name"
+    } else {
+        return Ok(());
+    };
+    Err(format!(
+        "The variable '{}' would be visible in the arguments of 'docker run': it has a line break \
+         or otherwise fits no line of an --env-file, and {reason}. Remove the line break, or use \
+         a name that ends in _SECRET and does not start with DOCKER_ or OTEL_. To pass it as an \
+         argument, start the agent with --disabled_guards=docker_environment",
+        name.escape_debug()
+    ))
 }
 
 impl Variables {
     /// Each takes the most private way that keeps its value.
-    pub fn of(run: &Run<'_>) -> Variables {
+    pub fn of(run: &Run<'_>) -> Result<Variables, String> {
         let own = || {
             run.command
                 .environment
@@ -104,18 +143,18 @@ impl Variables {
             let of_mesos = name.starts_with("MESOS_")
                 && !is_named_like_secret(name)
                 && own().all(|one| one.name != name);
-            let proxy = PROXIES.iter().any(|proxy| proxy.eq_ignore_ascii_case(name));
+            let proxy = is_proxy(name);
             let hidden = run.hide_variables && !of_mesos && (!proxy || value.contains('@'));
-            if hidden && !proxy && fits_line(name, value) {
+            if !hidden {
+                all.arguments.push(format!("{name}={value}"));
+            } else if !proxy && fits_line(name, value) {
                 all.file += &format!("{name}={value}\n");
-            } else if hidden && (proxy || is_named_like_secret(name)) {
+            } else {
+                check_variable(name, value, run.user.is_some())?;
                 all.arguments.push(name.to_owned());
                 all.inherited.push((name.to_owned(), value.to_owned()));
-            } else {
-                all.arguments.push(format!("{name}={value}"));
-                all.warnings.extend(hidden.then(|| exposed(name)));
             }
         }
-        all
+        Ok(all)
     }
 }

@@ -40,6 +40,10 @@ impl Run<'_> {
         Some(self.framework.info.as_ref()?.name.clone())
     }
 
+    pub fn framework_user(&self) -> Option<&str> {
+        Some(&self.framework.info.as_ref()?.user)
+    }
+
     /// That of a task with a command has the task's container and variables.
     pub fn executor(&self) -> Option<&ExecutorInfo> {
         self.executor.info.as_ref()

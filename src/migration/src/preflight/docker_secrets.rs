@@ -1,10 +1,12 @@
-//! The running Docker containers whose next launch would fail, because a secret cannot reach them.
+//! The running Docker containers whose next launch would fail, because a secret or a variable
+//! cannot reach them unseen.
 //!
 //! Only the checkpoints have a task's variables, so frameworks without `checkpoint` are not seen.
 
 use agent::flags::AgentFlags;
 use agent_core::recovered::RecoveredState;
 use cli::mesos::output::escaped;
+use guards::Guard;
 use proto::mesos::ExecutorInfo;
 
 use super::{Report, checkpoints};
@@ -13,13 +15,29 @@ pub fn check(flags: &AgentFlags, found: &RecoveredState, report: &Report) {
     let runs = found.slave.iter().flat_map(checkpoints::runs);
     for run in runs.filter(|run| run.containerizer() == Some("docker")) {
         let of_executor = run.executor().and_then(|info| obstacle(flags, info));
-        if let Some(cause) = of_executor.or_else(|| obstacle_of_health_check(&run)) {
+        let of_secrets = of_executor.or_else(|| obstacle_of_health_check(&run));
+        if let Some(cause) = of_secrets.or_else(|| obstacle_of_variables(flags, &run)) {
             let (framework, id) = &run.key;
             report.warn(escaped(&format!(
                 "the next launch of '{id}' of framework {framework} {cause}"
             )));
         }
     }
+}
+
+fn obstacle_of_variables(flags: &AgentFlags, run: &checkpoints::Run<'_>) -> Option<String> {
+    let command = run.executor()?.command.as_ref()?;
+    let user = command.user.as_deref().or(run.framework_user());
+    let is_unprivileged = flags.docker.docker_unprivileged && user != Some("root");
+
+    let variables = command.environment.iter().flat_map(|all| &all.variables);
+    let mut checks =
+        variables.map(|one| docker::check_variable(&one.name, one.value(), is_unprivileged));
+    let cause = checks.find_map(Result::err)?;
+
+    let disabled = flags.security.disabled_guards.as_deref();
+    let disabled = guards::parse(disabled.unwrap_or_default()).unwrap_or_default();
+    (!disabled.contains(&Guard::DockerEnvironment)).then(|| format!("fails: {cause}"))
 }
 
 /// The checkpoint of a task omits its general check.
