@@ -1,9 +1,10 @@
-"""`mesos-fetcher` adds files to a linked volume, and keeps those that the volume has."""
+"""`mesos-fetcher` adds files to a linked volume, and fails if it would change one of them."""
 
 import gzip
 import io
 import json
 import os
+import shutil
 import subprocess
 import tarfile
 import zipfile
@@ -14,7 +15,7 @@ import pytest
 from harness.cluster import BIN_DIR
 
 pytestmark = pytest.mark.ours_only("1.11.0 overwrites a volume's files")
-KEPT = "Mesos: Not fetching '{}', because a volume already has that file"
+REFUSED = "EXIT with status 1: The fetch would change '{}"
 
 
 def tarred(*entries: str) -> bytes:
@@ -67,8 +68,13 @@ class Site:
         paths += [self.sandbox / name for name in ("data", "db/deep", "file")]
         return [(found.st_ino, found.st_ctime_ns) for found in map(os.lstat, paths)]
 
+    def snapshot(self) -> dict[Path, object]:
+        found = {path: path.lstat() for path in (self.volume, *self.volume.rglob("*"))}
+        return {path: (one.st_ino, one.st_ctime_ns) for path, one in found.items()}
+
     def fetch(self, files: dict[str, bytes], status: int = 0, **uri: object) -> str:
         """Returns the task's stderr. `uri` has further fields for the last file."""
+        shutil.rmtree(self.root / "cache", ignore_errors=True)
         for name, content in files.items():
             (self.root / name).write_bytes(content)
         uris: list[dict[str, object]] = [{"value": str(self.root / name)} for name in files]
@@ -100,14 +106,47 @@ def site(request: pytest.FixtureRequest, tmp_path: Path) -> Site:
 def test_a_later_uri_replaces_what_an_earlier_one_has_fetched(site: Site) -> None:
     names = ["app", "data/seed", "db/deep/more/seed"]
     first = tarred("data/", *(f"{name} : first" for name in names))
-    said = site.fetch({"first.tar": first, "second.tar": tarred(*names)})
+    for _ in range(2):
+        site.fetch({"first.tar": first, "second.tar": tarred(*names)})
     assert [(site.sandbox / name).read_text() for name in names] == ["new"] * 3
     assert (site.volume / "seed").stat().st_mode & 0o700 == 0o700
-    assert "Not fetching" not in said
+
+
+def test_the_same_archive_again_changes_nothing_and_adds_what_is_missing(site: Site) -> None:
+    links = ["data/a/soft -> seed", "data/a/hard = data/a/seed"]
+    archive = {"app.tar": tarred("data/", "data/a/", "data/a/seed", "data/empty/", *links)}
+    site.fetch(archive)
+    before = site.snapshot()
+    site.fetch(archive)
+    assert site.snapshot() == before
+
+    (site.volume / "a/hard").unlink()
+    site.fetch(archive)
+    assert (site.volume / "a/hard").samefile(site.volume / "a/soft")
+    assert site.old_files() == site.before
+
+
+def test_an_identical_file_stays_and_gets_the_archives_mode(site: Site) -> None:
+    inode = (site.volume / "rows").stat().st_ino
+    site.fetch({"app.tar": tarred("data/rows : old")})
+    found = (site.volume / "rows").stat()
+    assert (found.st_ino, found.st_mode & 0o700) == (inode, 0o700)
+
+
+def test_a_later_archive_follows_a_link_that_an_earlier_one_brings(site: Site) -> None:
+    first = tarred("data/v1/", "data/current -> v1")
+    site.fetch({"first.tar": first, "second.tar": tarred("data/current/conf")})
+    assert (site.volume / "v1/conf").read_text() == "new"
+
+
+def test_a_link_that_an_archive_puts_into_a_volume_leads_no_entry_out(site: Site) -> None:
+    archive = tarred(f"data/out -> {site.root}/lib", "data/out/file")
+    site.fetch({"app.tar": archive}, status=1)
+    assert not (site.root / "lib/file").exists()
 
 
 def test_output_file_replaces_the_file_that_it_names(site: Site) -> None:
-    site.fetch({"config": b"new"}, output_file="data/rows")
+    site.fetch({"app.tar": tarred("data/rows : seed"), "config": b"new"}, output_file="data/rows")
     assert (site.volume / "rows").read_text() == "new"
 
 
@@ -130,33 +169,42 @@ ARCHIVES = {
 
 
 @pytest.mark.parametrize("name", ARCHIVES)
-def test_an_archive_keeps_what_a_volume_has_and_names_it(site: Site, name: str) -> None:
+def test_an_archive_that_would_change_a_file_names_it_and_adds_none(site: Site, name: str) -> None:
     content, path = ARCHIVES[name]
-    said = site.fetch({name: content})
-    assert site.old_files() == site.before
-    assert (said.count("Not fetching"), said.count(f"Not fetching '{path}")) == (1, 1), said
+    before = site.snapshot()
+    said = site.fetch({"first.tar": tarred("data/a", "data/z/b"), name: content}, status=1)
+    assert (site.old_files(), site.snapshot()) == (site.before, before)
+    assert REFUSED.format(path) in said
 
 
 @pytest.mark.parametrize("link", ["app -> data/rows", "app = data/rows"])
 def test_a_copy_does_not_follow_an_archives_link_to_a_volumes_file(site: Site, link: str) -> None:
-    site.fetch({"links.tar": tarred("data/rows", link), "app": b"new"}, executable=True)
+    site.fetch({"links.tar": tarred("data/rows", link), "app": b"new"}, status=1, executable=True)
     assert site.old_files() == site.before
 
 
 def test_an_archive_does_not_follow_an_earlier_link_to_a_volumes_file(site: Site) -> None:
-    said = site.fetch({"first.tar": tarred("app -> data"), "second.tar": tarred("app/rows")})
-    assert (site.old_files(), KEPT.format("app/rows") in said) == (site.before, True)
+    archives = {"first.tar": tarred("app -> data"), "second.tar": tarred("app/rows")}
+    assert REFUSED.format("app/rows") in site.fetch(archives, status=1)
+    assert site.old_files() == site.before
 
 
-def test_a_damaged_archive_leaves_no_half_file_that_later_launches_would_keep(site: Site) -> None:
+def test_a_damaged_archive_leaves_no_half_file(site: Site) -> None:
     whole = tarred("data/seed : " + "x" * 200_000)
     site.fetch({"cut.tar": whole[:100_000]}, status=1)
     site.fetch({"whole.tar": whole})
     assert (site.volume / "seed").stat().st_size == 200_000
 
 
-def test_stderr_counts_the_files_beyond_the_first_hundred(site: Site) -> None:
-    for number in range(103):
-        (site.volume / str(number)).touch()
-    said = site.fetch({"many.tar": tarred(*(f"data/{number}" for number in range(103)))})
-    assert (said.count("Not fetching '"), "Not fetching 3 more" in said) == (100, True)
+def test_the_failure_counts_the_other_files(site: Site) -> None:
+    names = [f"data/{number}" for number in range(300)]
+    site.fetch({"one.tar": tarred(*(f"{name} : one" for name in names))})
+    said = site.fetch({"two.tar": tarred(*names)}, status=1)
+    assert REFUSED.format("data/0' and 299 more") in said
+
+
+def test_a_cache_that_cannot_be_written_is_bypassed(tmp_path: Path) -> None:
+    site = Site(tmp_path, "DOWNLOAD_AND_CACHE", has_library=True)
+    (tmp_path / "cache").touch()
+    assert "Fetching past the cache" in site.fetch({"app": b"new"})
+    assert (site.sandbox / "app").read_text() == "new"

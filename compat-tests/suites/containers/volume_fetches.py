@@ -1,5 +1,6 @@
-"""A task that fetches its initial data at each launch keeps what it has written to its volume."""
+"""A task fails if its archive would replace what it has written to its volume."""
 
+import base64
 import pathlib
 
 import pytest
@@ -16,7 +17,6 @@ from suites.containers.support.volume_tasks import (
     Member,
     launch_group,
     rows,
-    text,
 )
 
 REASON = cgroups.why_not()
@@ -33,14 +33,18 @@ def seed(site: LinuxAgent, path: str) -> list[Json]:
 
 
 @pytest.mark.parametrize("flags", ISOLATORS)
-def test_an_archive_seeds_a_volume_once(flags: Json) -> None:
+def test_an_archive_seeds_a_volume_and_fails_once_the_rows_differ(flags: Json) -> None:
     with agent_with_volumes(**flags) as site:
-        for path in ("data", "db/data", "data"):
+
+        def run(command: str, path: str, state: str) -> Json:
             more = {"user": "nobody", "uris": seed(site, path)}
-            name = site.launch(f"echo row >>{path}/rows", resources=(volume(path=path),), **more)
-            site.reaches(name, "TASK_FINISHED")
-        assert rows(site) == ["initial", "row", "row", "row"]
-        assert "Not fetching 'data/rows', because a volume" in text(site, name)
+            return site.reaches(site.launch(command, resources=(volume(path=path),), **more), state)
+
+        run("true", "data", "TASK_FINISHED")
+        run("echo row >>db/data/rows", "db/data", "TASK_FINISHED")
+        message = run("echo row >>data/rows", "data", "TASK_FAILED")["message"]
+        assert "would change 'data/rows'" in message and "let the command copy it" in message
+        assert rows(site) == ["initial", "row"]
 
 
 @pytest.mark.parametrize(
@@ -56,8 +60,10 @@ def test_a_task_in_a_group_keeps_its_rows(isolation: str) -> None:
             return task | {"resources": [*task["resources"], volume(path="db/data")]}
 
         launch_group(site, "pod", member)
-        site.reaches("db", "TASK_FINISHED")
-        assert rows(site) == ["old", "row"]
+        # There the volume hides the fetched files.
+        is_hidden = "filesystem/linux" in isolation
+        site.reaches("db", "TASK_FINISHED" if is_hidden else "TASK_FAILED")
+        assert rows(site) == ["old", *["row"] * is_hidden]
 
 
 def test_a_host_directory_in_the_sandbox_keeps_its_rows(tmp_path: pathlib.Path) -> None:
@@ -67,6 +73,18 @@ def test_a_host_directory_in_the_sandbox_keeps_its_rows(tmp_path: pathlib.Path) 
         container = {"type": "MESOS", "volumes": volumes}
         site.run("echo row >>data/rows", container, uris=seed(site, "data"))
     assert (tmp_path / "rows").read_text() == "old\nrow\n"
+
+
+def test_inline_content_works_up_to_the_stated_limit() -> None:
+    with agent_with_volumes(**DEFAULTS) as site:
+
+        def uris(size: int) -> list[Json]:
+            content = base64.b64encode(b"x" * size).decode()
+            return [{"value": f"data:;base64,{content}", "output_file": "file"}]
+
+        assert site.run("wc -c <file", uris=uris(80_000)) == "80000\n"
+        status = site.reaches(site.launch("true", uris=uris(100_000)), "TASK_FAILED")
+        assert "may have about 128 KiB in all" in status["message"]
 
 
 def test_preflight_names_the_tasks_with_a_volume_and_an_archive() -> None:

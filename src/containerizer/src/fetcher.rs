@@ -31,6 +31,10 @@ use cache::{Cache, Claim};
 use own_directory::OwnDirectory;
 pub use steps::Fetcher;
 
+/// The fetcher gets all URIs in one variable, which Linux limits.
+const TOO_LONG: &str = "Could not fetch: the URIs of a task may have about 128 KiB in all, including the Base64 of data: URIs. \
+    Put large files on a server, or into the image";
+
 /// As whom files are fetched.
 fn user(container: &ContainerConfig) -> Option<String> {
     container.command_info.user.clone().or_else(|| container.user.clone())
@@ -188,7 +192,10 @@ pub fn start(config: &Config, info: FetcherInfo, volumes: &str) -> Result<Fetch,
         inherit: &[],
         session: true,
     })
-    .map_err(|error| format!("Failed to execute mesos-fetcher: {}", stout::strerror(&error)))?;
+    .map_err(|error| match error.kind() {
+        std::io::ErrorKind::ArgumentListTooLong => TOO_LONG.to_owned(),
+        _ => format!("Failed to execute mesos-fetcher: {}", stout::strerror(&error)),
+    })?;
     let handle = Handle::open(pid).map_err(|error| format!("Failed to watch mesos-fetcher: {}", stout::strerror(&error)))?;
     Ok(Fetch { handle, log: output.stderr, uris: info.items.into_iter().map(|item| item.uri.value).collect() })
 }

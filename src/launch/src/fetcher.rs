@@ -15,6 +15,7 @@ mod libarchive;
 mod locale;
 mod passwords;
 mod piped;
+mod publish;
 mod staging;
 mod uri;
 mod volumes;
@@ -115,7 +116,7 @@ fn run(environment: &BTreeMap<String, String>) -> Result<(), String> {
         let fetched = fetcher.fetch(item).map_err(|why| fetcher.failure(uri, &why))?;
         info!("Fetched '{uri}' to '{fetched}'");
     }
-    fetcher.volumes.report_rest();
+    fetcher.volumes.commit().map_err(|error| error.to_string())?;
     info!("Successfully fetched all URIs into '{}'", info.sandbox_directory);
     Ok(())
 }
@@ -130,14 +131,11 @@ fn create_cache_directory(info: &mut FetcherInfo) -> Result<(), String> {
     if info.items.iter().all(|item| item.action() == Action::BypassCache) {
         return Ok(());
     }
-    match cache::make(directory.as_ref(), info.user.as_deref().map(user).transpose()?.as_ref()) {
-        Err(foreign @ (cache::CacheError::Foreign(_) | cache::CacheError::Link(_))) => {
-            warning!("Fetching past the cache: {foreign}");
-            info.items.iter_mut().for_each(|item| item.set_action(Action::BypassCache));
-            Ok(())
-        }
-        made => made.map_err(|error| error.to_string()),
+    if let Err(error) = cache::make(directory.as_ref(), info.user.as_deref().map(user).transpose()?.as_ref()) {
+        warning!("Fetching past the cache: {error}");
+        info.items.iter_mut().for_each(|item| item.set_action(Action::BypassCache));
     }
+    Ok(())
 }
 
 /// The operator may have closed `--fetcher_cache_dir` to other users. Call it as the task's user.
@@ -214,20 +212,23 @@ impl Fetcher<'_> {
         Ok(format!("{sandbox}/{output}"))
     }
 
-    /// Whether `path` leads to a volume's file, which stays. With `output_file`, a framework names the
-    /// file that it wants replaced, for example to update a configuration in its volume.
-    fn keeps(&self, uri: &Uri, path: &str) -> bool {
-        uri.output_file.is_none() && self.volumes.keeps_file(path.as_ref())
+    /// Where to write the file for `path`. With `output_file`, a framework names the file that it
+    /// wants replaced, for example to update a configuration in its volume.
+    fn place(&self, uri: &Uri, path: String) -> Result<String, String> {
+        if uri.output_file.is_some() {
+            self.volumes.unstage(path.as_ref());
+            return Ok(path);
+        }
+        let place = self.volumes.for_file(path.as_ref()).map_err(|error| stout::strerror(&error))?;
+        Ok(place.to_string_lossy().into_owned())
     }
 
     fn past_cache(&self, uri: &Uri) -> Result<String, String> {
         info!("Fetching '{}' directly into the sandbox directory", uri.value);
-        let path = self.destination(uri)?;
-        if self.keeps(uri, &path) {
-            if uri.extract() && !uri.executable() && is_archive(&path) {
-                return Err("A volume has a file with the archive's name. Set output_file".to_owned());
-            }
-            return Ok(path);
+        let destination = self.destination(uri)?;
+        let path = self.place(uri, destination.clone())?;
+        if path != destination && uri.extract() && !uri.executable() && is_archive(&destination) {
+            return Err("A volume has a file with the archive's name. Set output_file".to_owned());
         }
         self.download(&uri.value, &path)?;
         if uri.executable() {
@@ -247,8 +248,23 @@ impl Fetcher<'_> {
             return Err("Fetcher cache directory was expected to exist but was not found".to_owned());
         }
         let cached = format!("{directory}/{name}");
-        if action == Action::DownloadAndCache && !Path::new(&cached).exists() {
-            self.download(&item.uri.value, &cached)?;
+        if action == Action::DownloadAndCache
+            && !Path::new(&cached).exists()
+            && let Err(why) = self.download(&item.uri.value, &cached)
+        {
+            // A server that has failed is not asked again. Hadoop removes a partial file, which frees the disk.
+            if is_net(item.uri.value.trim_start()) && cache::has_room(cached.as_ref()) {
+                return Err(why);
+            }
+            // The agent would take what is left for the whole file.
+            let _ = std::fs::remove_file(&cached);
+            if Path::new(&cached).exists() {
+                return Err(why);
+            }
+            warning!("Fetching past the cache: {why}");
+        }
+        if !Path::new(&cached).exists() {
+            return self.past_cache(&item.uri);
         }
         self.out_of_cache(&item.uri, &cached)
     }
@@ -264,9 +280,7 @@ impl Fetcher<'_> {
             }
             not_an_archive(uri);
         }
-        if self.keeps(uri, &path) {
-            return Ok(path);
-        }
+        let path = self.place(uri, path)?;
         download::copy(cached, &path)?;
         if uri.executable() {
             make_executable(&path)?;

@@ -27,10 +27,7 @@ pub fn extract(source: &str, name: &str, directory: &str, volumes: &Volumes) -> 
         }
     } else if source.ends_with(".gz") {
         let name = Path::new(name.strip_suffix(".gz").unwrap_or(name)).file_name().unwrap_or_default();
-        let path = Path::new(directory).join(name);
-        if volumes.keeps_file(&path) {
-            return Ok(true);
-        }
+        let path = volumes.for_file(&Path::new(directory).join(name)).map_err(|error| failed(stout::strerror(&error)))?;
         let packed = File::open(source).map_err(|error| failed(stout::strerror(&error)))?;
         let unpacked = super::download::create(&path).map_err(|error| failed(stout::strerror(&error)))?;
         let gunzip = call("gunzip").args(["-d", "-c"]).stdin(packed).stdout(unpacked);

@@ -9,7 +9,7 @@ use std::path::{Component, Path, PathBuf};
 use libloading::Library;
 
 use super::locale;
-use super::volumes::{self, Place, Volumes};
+use super::volumes::{self, Volumes};
 use crate::warning;
 
 const LIBRARY: &str = "libarchive.so.13";
@@ -117,24 +117,18 @@ impl Reader {
                     let name = get(entry);
                     if !name.is_null() {
                         let place = sandbox
-                            .place(CStr::from_ptr(name))
+                            .place(CStr::from_ptr(name), volumes)
                             .map_err(|why| format!("Failed to write archive header: {why}"))?;
                         set(entry, place.as_ptr());
                     }
                 }
             }
 
-            // GNU tar stores a file that is named twice as a hard link to itself, which libarchive
-            // refuses to make.
             // SAFETY: the entry and its names live until the next one is read.
             let [path, target] = self.names.map(|(get, _)| unsafe {
                 let name = get(entry);
                 (!name.is_null()).then(|| CStr::from_ptr(name))
             });
-            if target.zip(path).is_some_and(is_same_file) {
-                continue;
-            }
-
             let owned = |name: &CStr| PathBuf::from(OsStr::from_bytes(name.to_bytes()));
             let path = path.map(owned).ok_or("An entry has no name")?;
             // SAFETY: the entry is the archive's current one.
@@ -142,8 +136,7 @@ impl Reader {
         }
     }
 
-    /// Unpacks an entry to `path`, unless that would change a volume's file. `target` is that of a
-    /// hard link.
+    /// Unpacks an entry to `path`, or to its place on the stage. `target` is that of a hard link.
     ///
     /// # Safety
     ///
@@ -155,38 +148,32 @@ impl Reader {
         target: Option<PathBuf>,
         volumes: &Volumes,
     ) -> Result<(), String> {
-        let extract = |to: &Path| {
-            let to = CString::new(to.as_os_str().as_bytes()).map_err(|error| error.to_string())?;
-            // SAFETY: the entry is the current one, and the new name is copied.
-            let status = unsafe {
-                (self.names[0].1)(entry, to.as_ptr());
-                (self.extract)(self.archive, entry, OPTIONS)
-            };
-            (status == OK).then_some(()).ok_or_else(|| self.error())
-        };
         // SAFETY: the entry lives until the next one is read.
-        let file_type = unsafe { (self.file_type)(entry) };
-
-        // A hard link can bring content with it, and later URIs would write through it.
-        let is_taken = |path: &Path| volumes.place(path) == Place::Taken;
-        if let Some(target) = target.as_deref().filter(|target| is_taken(target)) {
-            volumes.report_kept(if is_taken(path) { path } else { target });
+        if unsafe { (self.file_type)(entry) } == libc::S_IFDIR && volumes.has_directory(path) {
             return Ok(());
         }
 
-        match volumes.place(path) {
-            Place::Sandbox => extract(path)?,
-            Place::Free if file_type == libc::S_IFREG && target.is_none() => {
-                volumes.add(path, extract)?;
-            }
-            Place::Free => {
-                extract(path)?;
-                volumes.record_added(path);
-            }
-            Place::Taken if file_type == libc::S_IFDIR && path.is_dir() => {}
-            Place::Taken => volumes.report_kept(path),
+        let paths = std::iter::once(path).chain(target.as_deref());
+        let places = paths.map(|path| CString::new(volumes.for_entry(path).as_os_str().as_bytes()));
+        let places: Result<Vec<_>, _> = places.collect();
+        let places = places.map_err(|error| error.to_string())?;
+
+        // GNU tar stores a file that is named twice as a hard link to itself, which libarchive
+        // refuses to make.
+        if let [path, target] = places.as_slice()
+            && is_same_file((path, target))
+        {
+            return Ok(());
         }
-        Ok(())
+
+        // SAFETY: the entry is the current one, and the new names are copied.
+        let status = unsafe {
+            for ((_, set), place) in self.names.iter().zip(&places) {
+                set(entry, place.as_ptr());
+            }
+            (self.extract)(self.archive, entry, OPTIONS)
+        };
+        (status == OK).then_some(()).ok_or_else(|| self.error())
     }
 
     fn error(&self) -> String {
@@ -253,7 +240,7 @@ impl Sandbox {
     }
 
     /// The path for a name in an archive. An absolute one begins at the sandbox.
-    fn place(&self, name: &CStr) -> Result<CString, String> {
+    fn place(&self, name: &CStr, volumes: &Volumes) -> Result<CString, String> {
         let name = Path::new(OsStr::from_bytes(name.to_bytes()));
         let mut path = self.root.clone();
         for part in name.components() {
@@ -265,10 +252,7 @@ impl Sandbox {
                 Component::RootDir | Component::CurDir | Component::Prefix(_) => {}
             }
         }
-        let above = path
-            .ancestors()
-            .skip(1)
-            .find_map(|directory| directory.canonicalize().ok());
+        let above = path.parent().map(|directory| volumes.resolve(directory));
         let inside = |real: PathBuf| {
             self.volumes
                 .iter()

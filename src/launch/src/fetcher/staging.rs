@@ -1,13 +1,9 @@
-//! Unpacks with `tar` or `unzip` into a sandbox that has volumes. These programs cannot spare only
-//! the volumes' files, so they unpack into a directory of their own, whose content is then moved.
+//! Unpacks with `tar` or `unzip` into a sandbox that has volumes. These programs cannot send a
+//! volume's files to the stage, so they unpack into a directory of their own, which is then sorted.
 
-use std::ffi::OsStr;
-use std::fs::DirBuilder;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::Path;
 
-use super::volumes::{Place, Volumes};
-use crate::program::Call;
+use super::volumes::Volumes;
 
 /// `unpack` gets the directory to fill.
 pub fn unpack(
@@ -29,30 +25,20 @@ fn merge(from: &Path, to: &Path, volumes: &Volumes) -> Result<(), String> {
         let entry = entry.map_err(failed)?;
         let (source, target) = (entry.path(), to.join(entry.file_name()));
 
-        let found = entry.metadata().map_err(failed)?;
-        match volumes.place(&target) {
-            _ if found.is_dir() && target.is_dir() => merge(&source, &target, volumes)?,
-            Place::Sandbox => move_to(&source, &target)?,
-            Place::Free if found.is_dir() => {
-                let mode = found.mode() | libc::S_IRWXU;
-                let made = DirBuilder::new().mode(mode).create(&target);
-                made.map_err(failed)?;
-                merge(&source, &target, volumes)?;
-            }
-            Place::Free => volumes.add(&target, |partial| move_to(&source, partial))?,
-            Place::Taken => volumes.report_kept(&target),
+        let is_directory = entry.file_type().map_err(failed)?.is_dir();
+        if is_directory && (target.is_dir() || volumes.for_file(&target).map_err(failed)?.is_dir()) {
+            merge(&source, &target, volumes)?;
+            continue;
         }
+
+        let place = volumes.for_entry(&target);
+        let made = place.parent().map_or(Ok(()), std::fs::create_dir_all);
+        if is_directory {
+            // It replaces a file or a link of an earlier URI.
+            let _ = std::fs::remove_file(&place);
+        }
+        made.and_then(|()| std::fs::rename(&source, &place))
+            .map_err(failed)?;
     }
     Ok(())
-}
-
-/// A volume can be on another file system.
-fn move_to(source: &Path, target: &Path) -> Result<(), String> {
-    let arguments = [OsStr::new("-fT"), source.as_ref(), target.as_ref()];
-    let output = Call::new("mv").args(arguments).inherit_output().run();
-    let output = output.map_err(|error| format!("Failed to execute 'mv': {error}"))?;
-    if output.status.success() {
-        return Ok(());
-    }
-    Err(format!("mv {}", output.ending()))
 }

@@ -1,26 +1,42 @@
-//! Keeps a fetch from replacing the files of the volumes in a sandbox.
+//! Keeps a fetch from changing the files of the volumes in a sandbox.
 //!
 //! A task fetches its URIs again at each launch, so the initial database in its archive would
-//! replace the one that it has filled. A fetch can add files to a volume, and replace those that it
-//! has added itself.
+//! replace the one that it has filled. Whatever is meant for a volume is therefore written to a
+//! *stage* in the sandbox, where a later URI can still replace it. After the last URI, the volumes
+//! get what they lack. If one of their files would change, the fetch fails and they get nothing.
 
-use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, RandomState};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
-/// More names could fill the sandbox's disk quota.
-const MOST_NAMED: usize = 100;
+use super::publish::{self, Entry};
 
-/// What a fetch finds at a path.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
-    /// It is in no volume.
-    Sandbox,
-    /// It is in a volume, which had nothing there before this fetch.
-    Free,
-    /// A write would replace a volume, or something that it had before this fetch.
-    Taken,
+/// As many as Linux follows.
+const MOST_LINKS: usize = 40;
+
+/// Why the volumes have not got their files.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(
+        "The fetch would change {} in a volume, so it has unpacked nothing there. Remove the file \
+         from the archive, or unpack it elsewhere and let the command copy it",
+        describe(.first, *.others)
+    )]
+    WouldChange { first: PathBuf, others: usize },
+    #[error("Failed to add {} to its volume: {}", describe(.0, 0), stout::strerror(.1))]
+    Add(PathBuf, io::Error),
+    #[error("Failed to read the files for a volume: {}", stout::strerror(.0))]
+    Read(#[from] io::Error),
+}
+
+fn describe(first: &Path, others: usize) -> String {
+    let first = first.to_string_lossy();
+    match others {
+        0 => format!("'{}'", first.escape_debug()),
+        _ => format!("'{}' and {others} more file(s)", first.escape_debug()),
+    }
 }
 
 /// The volumes of one sandbox.
@@ -29,8 +45,10 @@ pub struct Volumes {
     sandbox: PathBuf,
     /// The links and mount points of the volumes.
     entrances: Vec<PathBuf>,
-    added: RefCell<BTreeSet<PathBuf>>,
-    kept: Cell<usize>,
+    /// It stands for `/`. Its name is random, so that no archive can name it.
+    stage: PathBuf,
+    /// What the task calls each staged path.
+    names: RefCell<BTreeMap<PathBuf, PathBuf>>,
 }
 
 /// The links at the top of a sandbox, and those of the volumes further down.
@@ -42,11 +60,6 @@ pub fn links(sandbox: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(top.chain(deep).filter(|path| path.is_symlink()).collect())
 }
 
-/// Resolves the links above `path`, but not `path` itself.
-fn locate(path: &Path) -> Option<PathBuf> {
-    Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?))
-}
-
 impl Volumes {
     /// Call it before the first URI is fetched, while every link is still the agent's.
     pub fn find(sandbox: &Path) -> io::Result<Volumes> {
@@ -54,11 +67,12 @@ impl Volumes {
         let mounts = linux::mounts::table()?.into_iter();
         let mounts = mounts.map(|mount| mount.target);
         let mounts = mounts.filter(|target| target.starts_with(&sandbox) && *target != sandbox);
+        let random = RandomState::new().hash_one(());
         Ok(Volumes {
             entrances: mounts.chain(links(&sandbox)?).collect(),
+            stage: sandbox.join(format!(".mesos-for-volumes-{random:x}")),
             sandbox,
-            added: RefCell::default(),
-            kept: Cell::default(),
+            names: RefCell::default(),
         })
     }
 
@@ -66,98 +80,110 @@ impl Volumes {
         self.entrances.is_empty()
     }
 
-    /// For an archive's entry, which replaces a link at `path` instead of following it.
-    pub fn place(&self, path: &Path) -> Place {
-        if self.is_empty() {
-            return Place::Sandbox;
-        }
+    /// The real path that `path` will have when the staged links are in their volumes.
+    pub fn resolve(&self, path: &Path) -> PathBuf {
+        self.follow(path, &mut 0)
+    }
 
-        let exists = |path: &&Path| path.symlink_metadata().is_ok();
-        let found = path.ancestors().find(exists).unwrap_or(path);
-        // An entry also replaces a file where it needs a directory.
-        let replaces = found == path || !found.is_dir();
-        let real = if replaces {
-            locate(found)
-        } else {
-            found.canonicalize().ok()
-        };
+    fn follow(&self, path: &Path, followed: &mut usize) -> PathBuf {
+        let mut real = PathBuf::new();
+        for part in path.components() {
+            if part == Component::ParentDir {
+                real.pop();
+                continue;
+            }
+            real.push(part);
 
-        match real {
-            Some(real) if self.is_in_sandbox(&real) => Place::Sandbox,
-            Some(real) if !replaces || self.added.borrow().contains(&real) => Place::Free,
-            Some(_) | None => Place::Taken,
+            let staged = self.staged(&real);
+            let is_staged = !self.is_empty() && staged.symlink_metadata().is_ok();
+            let link = if is_staged { &staged } else { &real }.read_link();
+            if let Ok(target) = link {
+                // The kernel refuses such a name too, which ends a loop of links.
+                if *followed == MOST_LINKS {
+                    return PathBuf::from("/\0");
+                }
+                *followed += 1;
+                real.pop();
+                real = self.follow(&real.join(target), followed);
+            }
         }
+        real
+    }
+
+    fn staged(&self, real: &Path) -> PathBuf {
+        self.stage.join(real.strip_prefix("/").unwrap_or(real))
     }
 
     fn is_in_sandbox(&self, real: &Path) -> bool {
         real.starts_with(&self.sandbox) && !self.entrances.iter().any(|one| real.starts_with(one))
     }
 
-    /// Whether a copy or a download to `path` must be skipped. These follow a link there.
-    pub fn keeps_file(&self, path: &Path) -> bool {
-        let is_taken = |real: PathBuf| !real.is_dir() && self.place(&real) == Place::Taken;
-        let keeps = path.canonicalize().is_ok_and(is_taken);
-        if keeps {
-            self.report_kept(path);
+    /// Where to write an archive's entry, which replaces a link at `path` instead of following it.
+    pub fn for_entry(&self, path: &Path) -> PathBuf {
+        match path.parent().zip(path.file_name()) {
+            Some((parent, name)) if !self.is_empty() => {
+                self.redirect(path, self.resolve(parent).join(name))
+            }
+            Some(_) | None => path.to_owned(),
         }
-        keeps
     }
 
-    /// Records that this fetch has created something at a free place.
-    pub fn record_added(&self, path: &Path) {
-        self.added.borrow_mut().extend(locate(path));
+    /// Where to write a copy or a download, which follows a link at `path`.
+    pub fn for_file(&self, path: &Path) -> io::Result<PathBuf> {
+        let real = self.resolve(path);
+        if self.is_empty() || self.is_in_sandbox(&real) {
+            return Ok(path.to_owned());
+        }
+        let staged = self.redirect(path, real);
+        staged.parent().map(std::fs::create_dir_all).transpose()?;
+        Ok(staged)
     }
 
-    /// Lets `write` create a file under another name, and then moves that to the free place `path`.
-    /// If a failed fetch left half a file there, later launches would keep it.
-    pub fn add(
-        &self,
-        path: &Path,
-        write: impl FnOnce(&Path) -> Result<(), String>,
-    ) -> Result<(), String> {
-        let partial = path.with_file_name(format!(".mesos-fetcher-{}", std::process::id()));
-        let result = write(&partial).and_then(|()| self.publish(&partial, path));
-        let _ = std::fs::remove_file(&partial);
-        result
+    fn redirect(&self, path: &Path, real: PathBuf) -> PathBuf {
+        if self.is_in_sandbox(&real) {
+            return real;
+        }
+        let name = path.strip_prefix(&self.sandbox).unwrap_or(path);
+        let staged = self.staged(&real);
+        self.names.borrow_mut().insert(real, name.to_owned());
+        staged
     }
 
-    fn publish(&self, partial: &Path, path: &Path) -> Result<(), String> {
-        // Another task of a shared volume can have created the file meanwhile.
-        if self.place(path) == Place::Taken {
-            self.report_kept(path);
+    /// Whether `path` leads to a directory that a volume already has, or to a volume.
+    pub fn has_directory(&self, path: &Path) -> bool {
+        !self.is_empty() && path.is_dir() && !self.is_in_sandbox(&self.resolve(path))
+    }
+
+    /// Forgets what earlier URIs have brought for `path`, which is about to be written directly.
+    pub fn unstage(&self, path: &Path) {
+        let _ = std::fs::remove_file(self.staged(&self.resolve(path)));
+    }
+
+    /// Adds the staged files to the volumes.
+    pub fn commit(&self) -> Result<(), Error> {
+        if !self.stage.exists() {
             return Ok(());
         }
+        let entries = publish::list(&self.stage, Path::new("/"))?;
 
-        std::fs::rename(partial, path).map_err(|error| {
-            let (path, error) = (path.display(), stout::strerror(&error));
-            format!("Failed to create '{path}': {error}")
-        })?;
-        self.record_added(path);
-        Ok(())
+        let mut changed = entries.iter().filter(|entry| entry.would_change());
+        if let Some(first) = changed.next() {
+            let (first, others) = (self.name(first), changed.count());
+            return Err(Error::WouldChange { first, others });
+        }
+        publish::add(&entries).map_err(|(entry, error)| Error::Add(self.name(entry), error))
     }
 
-    /// Names a skipped path in the task's `stderr`, whatever the agent's logging level.
-    pub fn report_kept(&self, path: &Path) {
-        let earlier = self.kept.replace(self.kept.get() + 1);
-        if earlier < MOST_NAMED {
-            let path = path.strip_prefix(&self.sandbox).unwrap_or(path);
-            note(&format!(
-                "Not fetching '{}', because a volume already has that file",
-                path.to_string_lossy().escape_debug()
-            ));
-        }
-    }
-
-    /// Counts the skipped paths that were not named.
-    pub fn report_rest(&self) {
-        if let rest @ 1.. = self.kept.get().saturating_sub(MOST_NAMED) {
-            note(&format!(
-                "Not fetching {rest} more file(s) that a volume already has"
-            ));
-        }
+    /// An archive need not list a directory, which is then named by a file in it.
+    fn name(&self, entry: &Entry) -> PathBuf {
+        let names = self.names.borrow();
+        let mut later = names.range(entry.real.clone()..);
+        later.next().map_or(&entry.real, |(_, name)| name).clone()
     }
 }
 
-fn note(text: &str) {
-    guards::sandbox_writer::print(format!("Mesos: {text}\n"));
+impl Drop for Volumes {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.stage);
+    }
 }

@@ -1,4 +1,4 @@
-//! What the fetcher does differently from that of Apache Mesos and of our releases before 0.11.
+//! What the fetcher does differently from that of Apache Mesos and of our earlier releases.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -16,8 +16,10 @@ use super::mounts::quote;
 use super::{Report, checkpoints, guard_notes, peers};
 use crate::migrate::build::{self, Build};
 
-/// The first release whose archives keep the files of volumes, and that hides a URI's secrets.
-const FIRST_SAFE: (u32, u32) = (0, 11);
+/// The first release that hides a URI's secrets.
+const HIDES_SECRETS: (u32, u32) = (0, 11);
+/// The first release that fails a task whose archive would change a volume's file.
+const REFUSES_CHANGES: (u32, u32) = (0, 12);
 
 /// `running` is the address of the agent that runs, and its build.
 pub async fn check(
@@ -27,12 +29,13 @@ pub async fn check(
     report: &Report,
 ) {
     check_old_cache(&agent.fetcher_cache_dir, report);
-    if is_safe(running).await {
+    let release = release(running).await;
+    if release >= Some(REFUSES_CHANGES) {
         return;
     }
 
     let names = containers_with_secret_uris(&agent.runtime_dir, checkpoints);
-    if !names.is_empty() {
+    if release < Some(HIDES_SECRETS) && !names.is_empty() {
         report.warn(escaped(&format!(
             "a URI of {} has a login or a query, which Apache Mesos and Mesos in Rust 0.10 write \
              to the task's stderr: if it is a secret, change it after the restart",
@@ -43,22 +46,22 @@ pub async fn check(
     let names = containers_with_archives(&agent.runtime_dir);
     if !names.is_empty() {
         report.warn(escaped(&format!(
-            "at the next launch of {}: a fetched archive no longer replaces the files of a \
-             persistent volume. If an archive updates files there, let the command copy them",
+            "at the next launch of {}: a fetched archive that would change a file in a persistent \
+             volume fails the task, as an initial database does once it has rows. Remove such \
+             files from the archive, or give them another path and let the command copy them",
             guard_notes::list(&names)
         )));
     }
 }
 
-async fn is_safe(running: Option<(&str, &Build)>) -> bool {
+/// `None` for Apache Mesos, and if it is not known.
+async fn release(running: Option<(&str, &Build)>) -> Option<(u32, u32)> {
     let Some((address, Build::Ours { .. })) = running else {
-        return false;
+        return None;
     };
-    let release = peers::ask(build::release(peers::server(Daemon::Agent, address))).await;
-    let release = release
-        .flatten()
-        .and_then(|text| Version::parse(&text).ok());
-    release.is_some_and(|release| (release.major, release.minor) >= FIRST_SAFE)
+    let text = peers::ask(build::release(peers::server(Daemon::Agent, address))).await??;
+    let release = Version::parse(&text).ok()?;
+    Some((release.major, release.minor))
 }
 
 fn read_config(runtime_dir: &Path, id: &str) -> Option<ContainerConfig> {
