@@ -10,7 +10,8 @@
 //! | variables and parameters, as JSON or in protobuf's text format | [`settings()`] |
 //!
 //! People do not escape the `/`, `?` or `@` in their passwords, so a URL cannot be parsed first.
-//! If a part may or may not belong to a password, it is hidden.
+//! If a part may or may not belong to a password, it is hidden. But a download's URL that starts
+//! with a valid host and port keeps them, because its client connects there.
 
 mod settings;
 
@@ -44,14 +45,35 @@ fn scheme_length(url: &str) -> usize {
     }
 }
 
-/// Where a `user:password` may be: between the scheme and the last `@`.
+/// Where the `user:password` of a download may be.
 fn login(url: &str) -> Option<Range<usize>> {
+    possible_login(url).filter(|_| !starts_with_server(url))
+}
+
+/// Whether any `@` of a download is in its path or query, as in `http://host:81/pkg@1.2.tgz`.
+fn starts_with_server(url: &str) -> bool {
+    let (scheme, rest) = url.split_at(scheme_length(url));
+    let server = rest.split(['/', '?']).next().unwrap_or(rest);
+    let host = match server.rsplit_once(':') {
+        Some((host, port)) if port.parse::<u16>().is_ok() => host,
+        _ => server,
+    };
+
+    let is_letter = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
+    let address = host.strip_prefix('[').and_then(|all| all.strip_suffix(']'));
+    let is_host = !host.is_empty() && host.bytes().all(is_letter)
+        || address.is_some_and(|address| address.parse::<Ipv6Addr>().is_ok());
+    is_host && (crate::downloads::is_net(scheme) || scheme == "hdfs://")
+}
+
+/// Where a `user:password` may be: between the scheme and the last `@`.
+fn possible_login(url: &str) -> Option<Range<usize>> {
     let (scheme, rest) = url.split_at(scheme_length(url));
     let (login, server) = rest.rsplit_once('@')?;
     let is_login = if scheme.is_empty() {
         is_mistyped_login(login, server)
     } else {
-        !login.is_empty() && !ends_in_path(scheme, login)
+        !login.is_empty() && !ends_in_path(login)
     };
     is_login.then(|| scheme.len()..scheme.len() + login.len())
 }
@@ -64,7 +86,7 @@ fn is_mistyped_login(login: &str, server: &str) -> bool {
 }
 
 /// Whether the text between the scheme and the last `@` is a server and the start of a path.
-fn ends_in_path(scheme: &str, text: &str) -> bool {
+fn ends_in_path(text: &str) -> bool {
     let Some((server, path)) = text.find(['/', '?']).map(|end| text.split_at(end)) else {
         return false;
     };
@@ -75,11 +97,9 @@ fn ends_in_path(scheme: &str, text: &str) -> bool {
     // As in `/@scope/package`.
     let is_scope = path.ends_with('/');
     let is_ipv6_host = server.starts_with('[') && server.ends_with(']');
-    match server.rsplit_once(':').filter(|_| !is_ipv6_host) {
-        // The port could be the start of a password.
-        Some((_, port)) => is_scope && scheme.starts_with("http") && port.parse::<u16>().is_ok(),
-        None => is_scope || server.is_empty() || server.contains(['.', '[']),
-    }
+    // A port could be the start of a password.
+    (is_ipv6_host || !server.contains(':'))
+        && (is_scope || server.is_empty() || server.contains(['.', '[']))
 }
 
 /// Where the query starts, after its `?`. A local file has none.
@@ -90,8 +110,12 @@ fn query(uri: &str) -> Option<usize> {
 }
 
 fn without_login(url: &str) -> String {
+    without(url, login(url))
+}
+
+fn without(url: &str, login: Option<Range<usize>>) -> String {
     let mut shown = url.to_owned();
-    if let Some(login) = login(url) {
+    if let Some(login) = login {
         shown.replace_range(login, HIDDEN);
     }
     shown
@@ -120,9 +144,9 @@ fn is_ipv6(server: &str) -> bool {
 
 /// The address of masters or of ZooKeeper without its login, however it is mistyped.
 pub fn address(given: &str) -> String {
-    match odd_port(given).filter(|_| login(given).is_none()) {
+    match odd_port(given).filter(|_| possible_login(given).is_none()) {
         Some(start) => format!("{}{HIDDEN}", &given[..start]),
-        None => without_login(given),
+        None => without(given, possible_login(given)),
     }
 }
 

@@ -77,6 +77,9 @@ fn a_uri_without_a_password_stays_readable() {
         "http://host/@shop/a.tgz",
         "http://host:81/@shop/a.tgz",
         "http://[::1]/a@1/b",
+        "http://host:8081/npm/pkg@1.2.3.tgz",
+        "https://nexus/a:b/pkg@1.tgz",
+        "hdfs://[::1]:8020/a@1",
         "https://cdn.test/a@1/b",
         "hdfs:///a@1",
         "file:///srv/a@1?b",
@@ -94,8 +97,8 @@ fn a_uri_keeps_what_is_no_login_and_no_query() {
         ("http://me:p@ss@host:81/a?k=x", "http://***@host:81/a?***"),
         ("https://token@host/a", "https://***@host/a"),
         ("https://cdn.test/a@1?k=x@y", "https://cdn.test/a@1?***"),
-        ("http://host:81/a?k=x@y&token=z", "http://***"),
-        ("http://m.e:12/ss@host/a", "http://***@host/a"),
+        ("http://host:81/a?k=x@y&token=z", "http://host:81/a?***"),
+        ("http://m.e:123456/ss@host/a", "http://***@host/a"),
         ("http://me:pass/@host/a", "http://***@host/a"),
         ("s3a://key:12/secret@bucket/a", "s3a://***@bucket/a"),
         ("http:/me:pw@host/a", "***@host/a"),
@@ -193,7 +196,7 @@ fn no_drawn_password_or_query_is_left_in_a_uri() {
     ];
     let mut draw = Draw(2);
     for _ in 0..20_000 {
-        // A port and a scope cannot be told from a password such as `12/a/`.
+        // A port and a path cannot be told from a password such as `12/a/`.
         let login = draw.login().replace(":12", ":Q12");
         let place = draw.one_of(&["h/a", "h.test:81/@scope/a", "h.test/a@1"]);
         let query = [String::new(), format!("?k={}", draw.odd_text())];
