@@ -24,6 +24,7 @@ pub enum CacheError {
 }
 
 /// Whether the file of a failed download could have grown. It is of no use afterwards.
+/// Call it as the task's user.
 pub fn has_room(partial: &Path) -> bool {
     let file = File::options().append(true).create(true).open(partial);
     file.and_then(|mut file| file.write_all(&vec![0; 1 << 20]))

@@ -217,7 +217,10 @@ impl Unfinished {
         let mut options = File::options();
         options.write(true).mode(entry.mode());
 
-        let unnamed = options.clone().custom_flags(libc::O_TMPFILE).open(directory);
+        let unnamed = options
+            .clone()
+            .custom_flags(libc::O_TMPFILE)
+            .open(directory);
         let mut copy = if let Ok(file) = unnamed {
             let partial = None;
             Self { file, partial }

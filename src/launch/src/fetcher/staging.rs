@@ -26,7 +26,8 @@ fn merge(from: &Path, to: &Path, volumes: &Volumes) -> Result<(), String> {
         let (source, target) = (entry.path(), to.join(entry.file_name()));
 
         let is_directory = entry.file_type().map_err(failed)?.is_dir();
-        if is_directory && (target.is_dir() || volumes.for_file(&target).map_err(failed)?.is_dir()) {
+        if is_directory && (target.is_dir() || volumes.for_file(&target).map_err(failed)?.is_dir())
+        {
             merge(&source, &target, volumes)?;
             continue;
         }
