@@ -28,6 +28,7 @@
 //!
 //! [`updates`] says how far the services of `mesos run` are in replacing their old [`version`]s.
 //! [`runner`] says where their scheduler runs, and why a replica waits.
+//! [`fit`] has the rules by which their replicas are placed.
 //!
 //! A rolling [`drain`] has stricter rules of its own, because it acts on the result.
 //!
@@ -57,6 +58,7 @@ mod check;
 pub mod declared;
 pub mod drain;
 mod exits;
+pub mod fit;
 mod index;
 mod launches;
 mod observation;

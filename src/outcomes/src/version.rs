@@ -14,8 +14,6 @@ use sha2::{Digest as _, Sha256};
 pub const LABEL_PREFIX: &str = "mesos.run.";
 /// The label of a service that has the option `--pull`.
 pub const PULL_LABEL: &str = "mesos.run.pull";
-/// The label with the version of the replicas whose ID has none.
-pub const IMPLICIT_VERSION_LABEL: &str = "mesos.run-implicit-version";
 /// The label with the version whose update has failed.
 pub const FAILED_VERSION_LABEL: &str = "mesos.run-failed-version";
 /// The label with a random ID of the process that subscribed last.
@@ -28,8 +26,6 @@ pub const GROUP_LABEL: &str = "mesos.run-group";
 pub struct Versions {
     /// The version that the scheduler launches.
     pub current: String,
-    /// The version of the replicas that release 0.6.0 launched.
-    pub implicit: String,
     /// Whether the update to `current` has failed.
     pub has_failed: bool,
 }
@@ -42,10 +38,7 @@ impl Versions {
         }
 
         let current = of_labels(labels.clone());
-        // Release 0.6.0 removes this label, and runs only with the options of the other labels.
-        let implicit = value_of(labels.clone(), IMPLICIT_VERSION_LABEL).unwrap_or(&current);
         Some(Self {
-            implicit: implicit.to_owned(),
             has_failed: value_of(labels, FAILED_VERSION_LABEL) == Some(&current),
             current,
         })
@@ -56,9 +49,10 @@ impl Versions {
         Self::read(labels_in(info))
     }
 
-    /// Whether the replica with this ID has another version than the current one.
+    /// Whether the replica with this ID has another version than the current one. An ID without a
+    /// version counts as current.
     pub fn is_old(&self, task_id: &str) -> bool {
-        of_task(task_id).unwrap_or(&self.implicit) != self.current
+        of_task(task_id).is_some_and(|version| version != self.current)
     }
 }
 
@@ -97,7 +91,7 @@ pub fn of_labels<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> String
     format!("{:08x}", hash(&json!(options)) >> 32)
 }
 
-/// From an ID of the form `NAME.VERSION-RANDOM`. The IDs of release 0.6.0 have no version.
+/// From an ID of the form `NAME.VERSION-RANDOM`.
 pub fn of_task(id: &str) -> Option<&str> {
     let (_, suffix) = id.rsplit_once('.')?;
     Some(suffix.split_once('-')?.0)

@@ -5,12 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use outcomes::amounts::Amounts;
+use outcomes::fit;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::Definition;
-use super::definition::constraints;
 use super::sites::{Site, Sites};
 
 pub const SCALARS: [&str; 3] = ["cpus", "mem", "gpus"];
@@ -207,7 +207,7 @@ impl ListedAgent {
         let reserved = self
             .reserved_resources
             .iter()
-            .filter(|(owner, _)| may_use(definition, owner));
+            .filter(|(owner, _)| definition.usable().includes_reservation(owner));
         let usable = reserved
             .map(|(_, amounts)| amounts)
             .chain([&self.unreserved_resources]);
@@ -225,11 +225,7 @@ impl ListedAgent {
         Capacity {
             hostname: self.hostname.clone(),
             is_deactivated: self.deactivated,
-            is_excluded: !constraints::allow_listed(
-                &definition.on,
-                &self.hostname,
-                &self.attributes,
-            ),
+            is_excluded: !fit::allow_listed(&definition.on, &self.hostname, &self.attributes),
             is_suitable: has_ports && has_volumes,
             has_gpus: amount(&self.resources, "gpus") > 0.0,
             free: SCALARS.map(|name| self.free(name, definition, roles.allowance(role, name))),
@@ -254,7 +250,7 @@ impl ListedAgent {
         for (owner, total) in &self.reserved_resources {
             let used = self.used_of_reservation(name, owner);
             unreserved += used;
-            if may_use(definition, owner) {
+            if definition.usable().includes_reservation(owner) {
                 reserved += amount(total, name) - used;
             }
         }
@@ -269,11 +265,6 @@ impl ListedAgent {
             .filter_map(|used| used.scalar.value)
             .sum()
     }
-}
-
-fn may_use(definition: &Definition, owner: &str) -> bool {
-    let role = &definition.role;
-    !definition.unreserved && (role == owner || role.starts_with(&format!("{owner}/")))
 }
 
 fn owner_of(resource: &ListedResource) -> Option<&str> {

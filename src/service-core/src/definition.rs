@@ -24,9 +24,10 @@ pub mod version;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use outcomes::fit::{Constraint, Usable};
+
 pub use self::builder::{Builder, Given, Invalid, Spelling};
 pub use self::config_files::ConfigFile;
-pub use self::constraints::Constraint;
 pub use self::docker_options::DockerOption;
 pub use self::mounts::{Mount, Source};
 pub use self::ports::{CheckedPort, Protocol, Published};
@@ -138,6 +139,13 @@ impl Definition {
     /// The host names among the values of `on`.
     pub fn hosts(&self) -> BTreeSet<&str> {
         self.on.iter().filter_map(Constraint::hostname).collect()
+    }
+
+    pub fn usable(&self) -> Usable<'_> {
+        Usable {
+            role: &self.role,
+            only_unreserved: self.unreserved,
+        }
     }
 
     /// The program to execute, unless it is the image's entrypoint.

@@ -67,8 +67,6 @@ pub struct Start {
     pub earlier: BTreeSet<String>,
     /// The IDs of the tasks whose end no scheduler has acknowledged.
     pub ended: BTreeSet<String>,
-    /// The version of the tasks whose ID has none.
-    pub implicit_version: Option<String>,
     pub update: Update,
     /// How long an agent waits for a ping before it reregisters, if that is known.
     pub agent_timeout: Option<Duration>,
@@ -179,7 +177,6 @@ pub struct Scheduler {
     tasks: BTreeMap<String, Task>,
     confirmation: Confirmation,
     update: Update,
-    implicit_version: String,
     /// The agent that the update last reported waiting for.
     awaited_agent: Option<String>,
     agent_timeout: Option<Duration>,
@@ -216,13 +213,10 @@ impl Scheduler {
         let pulls = Pulls::new(&template.definition, first_launches);
         let tasks = start.tasks.into_iter().map(|task| (task.id.clone(), task));
 
-        let implicit = start
-            .implicit_version
-            .unwrap_or_else(|| template.version.clone());
         let checked_versions = start
             .checked
             .iter()
-            .map(|id| version::of_task(id).unwrap_or(&implicit).to_owned())
+            .map(|id| version::of_task(id).unwrap_or(&template.version).to_owned())
             .chain(
                 template
                     .has_health_check()
@@ -247,7 +241,6 @@ impl Scheduler {
             tasks: tasks.collect(),
             confirmation: Confirmation::default(),
             update: start.update,
-            implicit_version: implicit,
             awaited_agent: None,
             excused: start.earlier,
             checked_versions,
@@ -389,8 +382,9 @@ impl Scheduler {
             .unwrap_or_else(|| !self.checked_versions.contains(self.version_of(&task.id)))
     }
 
+    /// A task whose ID has no version counts as current.
     fn version_of<'a>(&'a self, id: &'a str) -> &'a str {
-        version::of_task(id).unwrap_or(&self.implicit_version)
+        version::of_task(id).unwrap_or(&self.template.version)
     }
 
     fn report(&mut self, report: Report) {

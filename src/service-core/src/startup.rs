@@ -12,7 +12,7 @@ mod tests;
 use std::sync::Arc;
 
 use outcomes::declared;
-use outcomes::version::{FAILED_VERSION_LABEL, GROUP_LABEL, IMPLICIT_VERSION_LABEL, PROCESS_LABEL};
+use outcomes::version::{FAILED_VERSION_LABEL, GROUP_LABEL, PROCESS_LABEL};
 use proto::mesos::v1::Label;
 
 use crate::definition::version::{self, label};
@@ -220,8 +220,6 @@ impl Service {
 
         let labels = &mut subscription.labels;
         let versions = found.versions().unwrap_or_default();
-        labels.push(label(IMPLICIT_VERSION_LABEL, &versions.implicit));
-
         let begins_update = versions.current != self.template.version;
         let update = if versions.has_failed && !begins_update {
             labels.push(label(FAILED_VERSION_LABEL, &self.template.version));
@@ -249,7 +247,6 @@ impl Service {
             ended: ended.map(|task| task.id.clone()).collect(),
             checked: checked.map(|task| task.id.clone()).collect(),
             tasks,
-            implicit_version: Some(versions.implicit),
             update,
             was_stopped: found.label_values(STOPPED_LABEL).next().is_some(),
             ..Start::default()

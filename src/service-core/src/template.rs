@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use outcomes::fit::owner_of;
 use proto::mesos::v1::environment::{Variable, variable};
 use proto::mesos::v1::{
     CommandInfo, DiscoveryInfo, DurationInfo, Environment, HealthCheck, KillPolicy, Labels, Offer,
@@ -137,9 +138,9 @@ impl Template {
         random: u64,
     ) -> Option<Vec<Resource>> {
         let mut rest = offered.clone();
-        let is_unused = |one: &mut Resource| {
-            self.definition.unreserved && !one.reservations.is_empty() && one.disk.is_none()
-        };
+        // A persistent volume is always reserved.
+        let usable = self.definition.usable();
+        let is_unused = |one: &mut Resource| !usable.includes(owner_of(one)) && one.disk.is_none();
         let unused: Vec<_> = rest.extract_if(.., is_unused).collect();
 
         let mut taken = take_scalars(&mut rest, &self.amounts())?;

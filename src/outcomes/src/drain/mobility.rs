@@ -11,6 +11,7 @@ use super::Scene;
 use super::room::{Demand, is_volume};
 use super::unique::Uniqueness;
 use crate::Task;
+use crate::fit::UNRESERVED_LABEL;
 use crate::index::ServiceKey;
 
 /// Why a replica cannot be moved.
@@ -104,6 +105,8 @@ pub(super) struct Listing<'a> {
     counted: HashSet<Key<'a>>,
     services: BTreeMap<ServiceKey<'a>, Vec<&'a Task<'a>>>,
     agents: HashMap<&'a str, &'a AgentInfo>,
+    /// The IDs of the frameworks whose replacements use no reservation.
+    unreserved_frameworks: HashSet<&'a str>,
 }
 
 impl<'a> Listing<'a> {
@@ -115,6 +118,16 @@ impl<'a> Listing<'a> {
         for agent in state.get_agents.iter().flat_map(|list| &list.agents) {
             if let Some(id) = &agent.agent_info.id {
                 listing.agents.insert(&id.value, &agent.agent_info);
+            }
+        }
+        let frameworks = state.get_frameworks.iter();
+        for framework in frameworks.flat_map(|list| &list.frameworks) {
+            let info = &framework.framework_info;
+            let mut labels = info.labels.iter().flat_map(|list| &list.labels);
+            if let Some(id) = &info.id
+                && labels.any(|label| label.key == UNRESERVED_LABEL)
+            {
+                listing.unreserved_frameworks.insert(&id.value);
             }
         }
         for task in state.get_tasks.iter().flat_map(|list| &list.tasks) {
@@ -206,6 +219,7 @@ impl<'a> Listing<'a> {
             task: listed,
             resources: Vec::from_iter(&listed.resources),
             has_volume: listed.resources.iter().any(is_volume),
+            only_unreserved: self.unreserved_frameworks.contains(&*task.framework_id),
             uniqueness: self.uniqueness(listed, task, Some(task)),
         }
     }

@@ -1,10 +1,9 @@
 //! Whether the other agents have room for the replacements of replicas.
 //!
-//! Only resources and declared constraints are visible here. Quota, or a scheduler's own rules,
-//! can still prevent a launch.
+//! Only resources and declared constraints are visible here. A scheduler's own rules can still
+//! prevent a launch. Quota is ignored, because the replica that moves still consumes it.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::net::Ipv6Addr;
 
 use proto::mesos::v1::framework_info::capability;
 use proto::mesos::v1::master::response::GetState;
@@ -13,11 +12,7 @@ use proto::mesos::v1::{AgentInfo, Resource, Task};
 use super::AgentIds;
 use super::mobility::{Key, executor_key, key_of_executor, key_of_task};
 use super::unique::{ServiceId, Taken, Uniqueness};
-
-/// The key of the task labels that limit a service to some agents: `HOST` or `NAME:VALUE`.
-const ON: &str = "mesos.service.on";
-/// The key of the task labels that name a port that every replica needs.
-const PORT: &str = "mesos.service.port";
+use crate::fit::{self, Constraint, ON_LABEL, PORT_LABEL, Usable, owner_of};
 
 /// What keeps a replica on its agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,40 +68,31 @@ fn has_port(resource: &Resource, port: u64) -> bool {
     resource.name == "ports" && ranges.any(|range| (range.begin..=range.end).contains(&port))
 }
 
-fn reservation(resource: &Resource) -> Option<&str> {
-    resource.reservations.last()?.role.as_deref()
-}
-
-/// A role may also use the reservations of its ancestors.
-fn may_use(role: &str, reservation: Option<&str>) -> bool {
-    reservation.is_none_or(|owner| {
-        role.strip_prefix(owner)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-    })
-}
-
 /// What the replacement of a task needs.
 pub(super) struct Demand<'a> {
     pub(super) task: &'a Task,
     /// Including those of its executor and its task group.
     pub(super) resources: Vec<&'a Resource>,
     pub(super) has_volume: bool,
+    pub(super) only_unreserved: bool,
     pub(super) uniqueness: Uniqueness<'a>,
 }
 
 impl<'a> Demand<'a> {
     /// Whether it has a fixed port or `--on`.
     fn is_constrained(&self) -> bool {
-        [ON, PORT]
+        [ON_LABEL, PORT_LABEL]
             .iter()
             .any(|key| !self.label_values(key).is_empty())
     }
 
-    fn role(&self) -> &'a str {
-        self.resources
-            .iter()
-            .find_map(|resource| resource.allocation_info.as_ref()?.role.as_deref())
-            .unwrap_or("*")
+    fn usable(&self) -> Usable<'a> {
+        let mut resources = self.resources.iter();
+        let role = resources.find_map(|one| one.allocation_info.as_ref()?.role.as_deref());
+        Usable {
+            role: role.unwrap_or("*"),
+            only_unreserved: self.only_unreserved,
+        }
     }
 
     fn label_values(&self, key: &str) -> Vec<&'a str> {
@@ -117,30 +103,10 @@ impl<'a> Demand<'a> {
             .collect()
     }
 
-    /// An agent must match every attribute's name, with any of the values given for it.
     fn accepts(&self, agent: &AgentInfo) -> bool {
-        let mut matches = BTreeMap::<Option<&str>, bool>::new();
-        for constraint in self.label_values(ON) {
-            let (name, is_met) = match constraint.split_once(':') {
-                Some((name, value)) if constraint.parse::<Ipv6Addr>().is_err() => {
-                    (Some(name), has_attribute(agent, name, value))
-                }
-                _ => (None, agent.hostname == constraint),
-            };
-            *matches.entry(name).or_default() |= is_met;
-        }
-
-        matches.into_values().all(|is_met| is_met)
+        let on = self.label_values(ON_LABEL).into_iter().map(Constraint::new);
+        fit::allow(&on.collect::<Vec<_>>(), &agent.hostname, &agent.attributes)
     }
-}
-
-fn has_attribute(agent: &AgentInfo, name: &str, value: &str) -> bool {
-    let mut named = agent.attributes.iter().filter(|one| one.name == name);
-    named.any(|attribute| match (&attribute.text, &attribute.scalar) {
-        (Some(text), _) => text.value == value,
-        (_, Some(scalar)) => value.parse() == Ok(scalar.value),
-        _ => false,
-    })
 }
 
 /// The resources that are in use on one agent.
@@ -197,7 +163,7 @@ impl<'a> Host<'a> {
         operation: fn(u64, u64) -> u64,
     ) {
         for resource in resources.filter(|resource| !is_volume(resource)) {
-            let key = (Kind::of(resource), reservation(resource));
+            let key = (Kind::of(resource), owner_of(resource));
             let pool = self.free.entry(key).or_default();
             *pool = operation(*pool, amount(resource));
         }
@@ -216,20 +182,23 @@ impl<'a> Host<'a> {
             .any(|resource| resource.name == "gpus" && amount(resource) > 0)
     }
 
-    fn is_port_free(&self, port: u64, role: &str) -> bool {
+    fn is_port_free(&self, port: u64, usable: Usable<'_>) -> bool {
         self.total
             .iter()
-            .any(|one| has_port(one, port) && may_use(role, reservation(one)))
+            .any(|one| has_port(one, port) && usable.includes(owner_of(one)))
             && !self.used.all().any(|one| has_port(one, port))
             && !self.planned_ports.contains(&port)
     }
 
     /// Whether the demand's labels allow this agent, whatever else it needs.
     fn is_allowed(&self, demand: &Demand<'_>) -> bool {
-        let role = demand.role();
-        let mut ports = demand.label_values(PORT).into_iter();
+        let usable = demand.usable();
+        let mut ports = demand.label_values(PORT_LABEL).into_iter();
         demand.accepts(self.info)
-            && ports.all(|port| port.parse().is_ok_and(|port| self.is_port_free(port, role)))
+            && ports.all(|port| {
+                port.parse()
+                    .is_ok_and(|port| self.is_port_free(port, usable))
+            })
     }
 
     /// This agent after the launch, if that is allowed and fits.
@@ -238,9 +207,9 @@ impl<'a> Host<'a> {
             return None;
         }
 
-        let role = demand.role();
+        let usable = demand.usable();
         let mut host = self.clone();
-        let ports = demand.label_values(PORT).into_iter();
+        let ports = demand.label_values(PORT_LABEL).into_iter();
         host.planned_ports
             .extend(ports.filter_map(|port| port.parse::<u64>().ok()));
 
@@ -248,7 +217,7 @@ impl<'a> Host<'a> {
             let mut needed = amount(resource);
             // Reserved resources go first, because other roles cannot use them.
             for ((kind, owner), free) in host.free.iter_mut().rev() {
-                if *kind == Kind::of(resource) && may_use(role, *owner) {
+                if *kind == Kind::of(resource) && usable.includes(*owner) {
                     let taken = needed.min(*free);
                     *free -= taken;
                     needed -= taken;

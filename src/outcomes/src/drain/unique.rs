@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 
 use proto::mesos::v1::{AgentInfo, Attribute, Task};
 
-/// The key of the task labels that declare it: [`HOSTNAME`], or an attribute's name.
-const UNIQUE: &str = "mesos.service.unique";
+use crate::fit::UNIQUE_LABEL;
+
+/// Any other value of the label is an attribute's name.
 const HOSTNAME: &str = "hostname";
 
 /// A framework's ID and a service's name.
@@ -34,7 +35,7 @@ impl<'a> Uniqueness<'a> {
     ) -> Self {
         let labels = task.labels.iter().flat_map(|labels| &labels.labels);
         let names: Vec<_> = labels
-            .filter(|label| label.key == UNIQUE && !label.value().is_empty())
+            .filter(|label| label.key == UNIQUE_LABEL && !label.value().is_empty())
             .map(|label| label.value())
             .collect();
         if names.is_empty() {

@@ -1,7 +1,7 @@
 //! The state of an update of `mesos run`.
 
 use outcomes::UpdateState::{self, Failed, Stalled, Updating};
-use outcomes::version::{FAILED_VERSION_LABEL, IMPLICIT_VERSION_LABEL, Versions, of_labels};
+use outcomes::version::{FAILED_VERSION_LABEL, Versions, of_labels};
 
 use super::*;
 
@@ -85,14 +85,14 @@ fn a_failure_counts_for_its_own_version_while_an_old_replica_remains() {
 }
 
 #[test]
-fn an_id_without_a_version_has_the_implicit_one_and_other_frameworks_have_no_updates() {
+fn an_id_without_a_version_is_current_and_other_frameworks_have_no_updates() {
     let mut cluster = updating();
     for task in &mut cluster.tasks {
         task.id = task.id.replace('-', "").into();
     }
     assert_eq!(state_after(&mut cluster, 0.0), None);
 
-    subscribe(&mut cluster, &[(IMPLICIT_VERSION_LABEL, "old")]);
+    let mut cluster = updating();
     assert_eq!(state_after(&mut cluster, 0.0), Some(Updating));
 
     cluster.frameworks[0].versions = Versions::read([("team", "shop")].into_iter());

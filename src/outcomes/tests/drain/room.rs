@@ -2,8 +2,9 @@
 
 use outcomes::Observation;
 use outcomes::drain::Step;
+use outcomes::fit::UNRESERVED_LABEL;
 use proto::mesos::TaskState;
-use proto::mesos::v1::master::response::{GetState, get_agents, get_executors};
+use proto::mesos::v1::master::response::{GetState, get_agents, get_executors, get_frameworks};
 use proto::mesos::v1::{self, Label, Resource, executor_info, resource, value};
 
 use super::Site;
@@ -16,6 +17,8 @@ pub(super) struct Hardware {
     executor: Option<v1::ExecutorInfo>,
     /// Whether the tasks 0 and 1, 2 and 3, and so on have executors of their own.
     has_pairs: bool,
+    /// The labels of all frameworks.
+    framework_labels: Vec<Label>,
     spare: get_agents::Agent,
     others: Vec<get_agents::Agent>,
 }
@@ -53,6 +56,7 @@ impl Default for Hardware {
             },
             executor: None,
             has_pairs: false,
+            framework_labels: Vec::new(),
             spare: proto::json::from_str(spare).unwrap(),
             others: Vec::new(),
         }
@@ -113,6 +117,14 @@ impl Hardware {
         let agents = &mut state.get_agents.get_or_insert_default().agents;
         agents.push(self.spare.clone());
         agents.extend(self.others.clone());
+        for observed in &now.frameworks {
+            let mut framework = get_frameworks::Framework::default();
+            let info = &mut framework.framework_info;
+            info.id.get_or_insert_default().value = observed.id.to_string();
+            info.labels.get_or_insert_default().labels = self.framework_labels.clone();
+            let listed = state.get_frameworks.get_or_insert_default();
+            listed.frameworks.push(framework);
+        }
         let tasks = state.get_tasks.get_or_insert_default();
         let executors = &mut state.get_executors.get_or_insert_default().executors;
 
@@ -189,6 +201,36 @@ fn a_reservation_is_room_for_its_role_and_the_roles_below() {
                 });
         });
         assert_eq!(moves, fits, "{role}");
+    }
+}
+
+#[test]
+fn a_service_with_unreserved_has_no_room_in_its_roles_reservation() {
+    let (cpus, ports) = (0, 1);
+    for (reserved, is_unreserved, fits) in [
+        (None, true, true),
+        (Some(cpus), true, false),
+        (Some(ports), true, false),
+        (Some(cpus), false, true),
+        (Some(ports), false, true),
+    ] {
+        let moves = moves_with("web@a", |all| {
+            all.fix_port();
+            let allocation = &mut all.task.resources[0].allocation_info;
+            allocation.get_or_insert_default().role = Some("eng".into());
+            all.framework_labels.extend(is_unreserved.then(|| Label {
+                key: UNRESERVED_LABEL.to_owned(),
+                value: Some("a hash".to_owned()),
+            }));
+            if let Some(index) = reserved {
+                let reservations = &mut all.spare.total_resources[index].reservations;
+                reservations.push(resource::ReservationInfo {
+                    role: Some("eng".into()),
+                    ..Default::default()
+                });
+            }
+        });
+        assert_eq!(moves, fits, "{reserved:?} {is_unreserved}");
     }
 }
 

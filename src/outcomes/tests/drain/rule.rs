@@ -11,6 +11,9 @@ impl Site {
     /// All replicas of the first framework become old.
     pub(super) fn start_update(&mut self) {
         let now = &mut self.reading.now;
+        for task in &mut now.tasks {
+            task.id = format!("{}.1-0", task.id).into();
+        }
         now.frameworks[0].subscribed_at = now.time;
         now.frameworks[0].versions = Some(Versions {
             current: "2".to_owned(),

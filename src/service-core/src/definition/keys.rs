@@ -4,8 +4,8 @@
 //! [`Definition`], a row here, and a label in [`super::version`].
 
 use super::{
-    CheckedPort, ConfigFile, Constraint, Containerizer, Definition, DockerOption, HealthCheck,
-    Mount, Published, Secret, Spelling, constraints, ports, task_labels, uris, values,
+    CheckedPort, ConfigFile, Containerizer, Definition, DockerOption, HealthCheck, Mount,
+    Published, Secret, Spelling, constraints, ports, task_labels, uris, values,
 };
 
 /// The words after `--` on the command line.
@@ -237,7 +237,7 @@ pub static KEYS: &[Key] = &[
     Key {
         value_name: "HOST|NAME:VALUE",
         help: "Use only this agent, or those with this attribute. Can be repeated",
-        ..Key::new("on", Form::List(|to, text| push(&mut to.on, Constraint::parse(text))))
+        ..Key::new("on", Form::List(|to, text| push(&mut to.on, constraints::parse(text))))
     },
     Key {
         value_name: "DURATION",

@@ -1,17 +1,12 @@
 //! A task's labels: those that `mesos run` sets itself, and those of `--label`.
 
+use outcomes::fit::{ON_LABEL, PORT_LABEL, UNIQUE_LABEL};
 use outcomes::{declared, service};
 use proto::mesos::v1::Label;
 use stout::mesos_run;
 
 use super::Definition;
 use super::version::label;
-
-/// These two tell a drain which agents can take a replica.
-const ON_LABEL: &str = "mesos.service.on";
-const PORT_LABEL: &str = "mesos.service.port";
-/// Users may also write this one by hand, and then it only informs a drain.
-const UNIQUE_LABEL: &str = "mesos.service.unique";
 
 pub fn check_key(key: &str) -> Result<(), &'static str> {
     if key.is_empty() {
@@ -23,6 +18,7 @@ pub fn check_key(key: &str) -> Result<(), &'static str> {
     Ok(())
 }
 
+/// Users may write [`UNIQUE_LABEL`] by hand, and then it only informs a drain.
 fn is_reserved(key: &str) -> bool {
     let of_tasks = [
         service::LABEL,

@@ -209,6 +209,17 @@ mod tests {
     }
 
     #[test]
+    fn a_drain_finds_unreserved_among_the_labels() {
+        for (words, expected) in [("--unreserved -- serve", true), ("-- serve", false)] {
+            let mut keys = labels(&Definition::of(words))
+                .into_iter()
+                .map(|one| one.key);
+            let is_found = keys.any(|key| key == outcomes::fit::UNRESERVED_LABEL);
+            assert_eq!(is_found, expected);
+        }
+    }
+
+    #[test]
     fn the_labels_are_those_that_running_services_have() {
         let definition = Definition::of(
             "--name web --replicas 3 --image busybox -e B=2 -e A=1 --port --health-http / -- httpd -f",

@@ -114,7 +114,6 @@ impl Team {
             versions: Some(Versions {
                 current: self.template.version.clone(),
                 has_failed: self.has_failed_update,
-                ..Versions::default()
             }),
             ..outcomes::Framework::default()
         }

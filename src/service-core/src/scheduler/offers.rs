@@ -1,10 +1,10 @@
 //! Asks for offers while a task is missing, and answers them.
 
+use outcomes::fit;
 use proto::mesos::v1::Offer;
 
 use super::{Effect, Goal, Phase, Report, Scheduler, SmallOffer, Task, Update};
 use crate::capacity::{Agents, Capacity};
-use crate::definition::constraints;
 use crate::placement::{Counts, Demand, Launch};
 use crate::sites::Site;
 use crate::template::ports_of;
@@ -21,7 +21,7 @@ impl Scheduler {
             if self.uses_sites() {
                 self.learn_site(offer.agent_id.value.clone(), &site);
             }
-            if !constraints::allow_offer(&template.definition.on, &offer)
+            if !fit::allow(&template.definition.on, &offer.hostname, &offer.attributes)
                 || !site.has_all(&template.definition.unique)
             {
                 self.allowed_agents.remove(&offer.agent_id.value);

@@ -1,6 +1,7 @@
 //! Whether the canary fits on an agent. Resources that are offered to others count as free.
 
 use client::model::{Agent, Amounts};
+use outcomes::fit::Usable;
 use serde_json::Value;
 
 pub const NEEDS: [(&str, f64); 2] = [("cpus", 0.1), ("mem", 32.0)];
@@ -50,15 +51,13 @@ fn unreserved(agent: &Agent, name: &str) -> f64 {
     unused(agent, name) - reserved
 }
 
-fn is_within(role: &str, owner: &str) -> bool {
-    owner == role || resources::roles::is_strict_subrole_of(role, owner)
-}
-
-/// A role can use its own reservations, those of its ancestors, and the unreserved resources that are not `withheld`.
+/// The canary takes each resource from one reservation, or from the unreserved ones that are not
+/// `withheld`.
 pub fn has_room(agent: &Agent, role: &str, withheld: &[&str]) -> bool {
     NEEDS.iter().all(|(name, needed)| {
         let is_reserved = agent.reserved_resources_full.keys().any(|owner| {
-            is_within(role, owner) && covers(unused_reservation(agent, owner, name), *needed)
+            Usable::by(role).includes_reservation(owner)
+                && covers(unused_reservation(agent, owner, name), *needed)
         });
         is_reserved || !withheld.contains(name) && covers(unreserved(agent, name), *needed)
     })
@@ -74,7 +73,7 @@ pub fn withheld(agents: &[Agent], roles: &Value, role: &str) -> Vec<&'static str
             let amount = |key: &str| listed["quota"][key][name].as_f64().unwrap_or(0.0);
             let unmet = (amount("guarantee") - amount("consumed")).max(0.0);
             let owner = listed["name"].as_str().unwrap_or_default();
-            if is_within(role, owner) {
+            if Usable::by(role).includes_reservation(owner) {
                 own += unmet;
             } else if !owner.contains('/') {
                 foreign += unmet;

@@ -16,9 +16,6 @@ fn seeded(seed: u64) -> (World, usize) {
     let mut world = World::new(Goal::Replicas(agents * each), agents, seed);
     world.capacity.fill(each + seed as usize / 6 % 2);
     world.run(30);
-    if seed.is_multiple_of(5) {
-        world.remove_versions();
-    }
     (world, agents * each)
 }
 
@@ -81,12 +78,14 @@ fn an_update_adds_one_replica_at_a_time_and_keeps_the_spread() {
 }
 
 #[test]
-fn unchanged_options_replace_nothing_even_without_versions_in_the_ids() {
-    let mut world = started(THREE, 3);
-    world.remove_versions();
-    world.update_to("-- v1");
-    world.run(90);
-    assert_eq!((world.launches, world.kills), (3, 0));
+fn a_replica_whose_id_has_no_version_counts_as_current() {
+    for options in ["-- v1", "-- v2"] {
+        let mut world = started(THREE, 3);
+        world.remove_versions();
+        world.update_to(options);
+        world.run(90);
+        assert_eq!((world.launches, world.kills), (3, 0));
+    }
 }
 
 #[test]

@@ -66,7 +66,6 @@ impl World {
             checked: checked.map(|(id, _)| id.clone()).collect(),
             earlier,
             tasks: tasks.collect(),
-            implicit_version: Some(template(self.goal, FIRST_OPTIONS).version),
             update: match (&self.failed_version, self.history.is_some()) {
                 (Some(_), _) => Update::Failed,
                 (None, true) => Update::Idle,
@@ -82,7 +81,7 @@ impl World {
             Scheduler::new(self.goal, self.template.clone().into(), start, self.random);
     }
 
-    /// Gives the tasks the IDs that release 0.6.0 would have chosen.
+    /// Gives the tasks IDs without a version.
     pub fn remove_versions(&mut self) {
         for (id, mut process) in std::mem::take(&mut self.processes) {
             let id = id.replace(&format!("{}-", self.template.version), "");
