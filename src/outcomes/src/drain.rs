@@ -52,7 +52,7 @@ use proto::mesos::v1::master::response::GetState;
 use self::groups::{Group, GroupKey};
 pub use self::groups::{Outage, is_named, outages, possible_names, relied_on};
 pub use self::moves::{Move, Step};
-pub use self::obstacle::Obstacle;
+pub use self::obstacle::DrainObstacle;
 pub use self::preview::{Preview, frameworks_to_move, preview};
 use self::replacement::Expectation;
 pub use self::replacement::NO_REPLACEMENT;
@@ -96,7 +96,7 @@ pub struct Settings {
 
 /// The cluster at one moment of a run.
 #[derive(Clone, Debug, Default)]
-pub struct Reading<'a> {
+pub struct ClusterReading<'a> {
     pub now: Observation<'a>,
     /// Seconds since the start of the run, by a monotonic clock.
     pub elapsed: f64,
@@ -130,15 +130,15 @@ pub struct Guard {
 }
 
 /// A reading, arranged for lookups.
-struct Scene<'a> {
-    reading: &'a Reading<'a>,
+struct IndexedReading<'a> {
+    reading: &'a ClusterReading<'a>,
     index: Index<'a>,
     groups: BTreeMap<GroupKey, Group<'a>>,
     /// The replicas that this run has killed. They may still be listed as healthy.
     killed: BTreeSet<TaskKey>,
 }
 
-impl Scene<'_> {
+impl IndexedReading<'_> {
     fn is_leaving(&self, task: &Task<'_>) -> bool {
         self.reading.draining.contains(&*task.agent_id) || self.killed.contains(&task_key(task))
     }
@@ -179,24 +179,36 @@ impl Guard {
     }
 
     /// The declared jobs on `agents`. Unlike possible jobs, they hold up a drain until they end.
-    pub fn running_jobs(&mut self, reading: &Reading<'_>, agents: &AgentIds) -> Vec<Obstacle> {
-        let scene = self.observe(reading);
-        self.declared_jobs(&scene, agents)
+    pub fn running_jobs(
+        &mut self,
+        reading: &ClusterReading<'_>,
+        agents: &AgentIds,
+    ) -> Vec<DrainObstacle> {
+        let indexed = self.observe(reading);
+        self.declared_jobs(&indexed, agents)
     }
 
     /// The tasks on `agents` that may still finish by themselves.
-    pub fn unfinished_jobs(&mut self, reading: &Reading<'_>, agents: &AgentIds) -> Vec<Obstacle> {
-        let scene = self.observe(reading);
+    pub fn unfinished_jobs(
+        &mut self,
+        reading: &ClusterReading<'_>,
+        agents: &AgentIds,
+    ) -> Vec<DrainObstacle> {
+        let indexed = self.observe(reading);
         if reading.elapsed >= self.settings.job_seconds {
             return Vec::new();
         }
-        readiness::unfinished_jobs(&scene, agents)
+        readiness::unfinished_jobs(&indexed, agents)
     }
 
     /// The replicas that drains have stopped, and that have no lasting replacement.
-    pub fn missing(&mut self, reading: &Reading<'_>, state: &GetState) -> Vec<Obstacle> {
-        let scene = self.observe(reading);
-        self.missing_in(&scene, state)
+    pub fn missing(
+        &mut self,
+        reading: &ClusterReading<'_>,
+        state: &GetState,
+    ) -> Vec<DrainObstacle> {
+        let indexed = self.observe(reading);
+        self.missing_in(&indexed, state)
     }
 
     /// Whether a task was healthy at the last reading, but not yet for long enough.
@@ -217,18 +229,18 @@ impl Guard {
         }
     }
 
-    fn missing_in(&mut self, scene: &Scene<'_>, state: &GetState) -> Vec<Obstacle> {
-        self.forget_replaced_stranded(scene);
+    fn missing_in(&mut self, indexed: &IndexedReading<'_>, state: &GetState) -> Vec<DrainObstacle> {
+        self.forget_replaced_stranded(indexed);
 
-        let mut obstacles = self.unmet_expectations(scene);
+        let mut obstacles = self.unmet_expectations(indexed);
         if obstacles.is_empty() {
-            obstacles = self.short_after_evictions(scene, state);
-            obstacles.extend(self.missing_after_other_drains(scene));
+            obstacles = self.short_after_evictions(indexed, state);
+            obstacles.extend(self.missing_after_other_drains(indexed));
         }
         obstacles
     }
 
-    fn observe<'a>(&mut self, reading: &'a Reading<'a>) -> Scene<'a> {
+    fn observe<'a>(&mut self, reading: &'a ClusterReading<'a>) -> IndexedReading<'a> {
         let index = Index::new(&reading.now);
         let groups = groups::of(&index, &self.settings.ignored);
         self.stability.observe(&index, reading.elapsed);
@@ -247,7 +259,7 @@ impl Guard {
                 self.replicated.insert(key.clone());
             }
         }
-        Scene {
+        IndexedReading {
             reading,
             index,
             groups,
@@ -261,8 +273,8 @@ impl Guard {
     }
 
     /// For how long a replica must have been healthy. Once a new one has crashed, the next must clearly outlive it.
-    fn probation_seconds(&self, scene: &Scene<'_>, group: &Group<'_>) -> f64 {
-        let start = scene.reading.now.time - scene.reading.elapsed;
+    fn probation_seconds(&self, indexed: &IndexedReading<'_>, group: &Group<'_>) -> f64 {
+        let start = indexed.reading.now.time - indexed.reading.elapsed;
         let crashed = group
             .tasks
             .iter()
@@ -271,7 +283,7 @@ impl Guard {
                 // A scheduler that checks health itself kills the replicas that fail.
                 task.condition() == Condition::Crashed
                     || !task.has_health_check
-                        && !scene.is_leaving(task)
+                        && !indexed.is_leaving(task)
                         && group.was_relaunched(task)
             });
         let longest = LONGEST_PROBATION_SECONDS.max(self.settings.job_seconds / 2.0);
@@ -281,11 +293,11 @@ impl Guard {
     }
 
     /// The replicas that a service can rely on.
-    fn stable<'a>(&self, scene: &Scene<'a>, group: &Group<'a>) -> Vec<&'a Task<'a>> {
-        let probation = self.probation_seconds(scene, group);
+    fn stable<'a>(&self, indexed: &IndexedReading<'a>, group: &Group<'a>) -> Vec<&'a Task<'a>> {
+        let probation = self.probation_seconds(indexed, group);
         group
             .live()
-            .filter(|task| !scene.is_leaving(task))
+            .filter(|task| !indexed.is_leaving(task))
             .filter(|task| self.stability.healthy_seconds(task) >= Some(probation))
             .collect()
     }

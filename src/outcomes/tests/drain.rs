@@ -21,13 +21,15 @@ mod unique;
 
 use std::time::Duration;
 
-use outcomes::drain::{AgentIds, Guard, Obstacle, Reading, Settings, Step, outages, relied_on};
+use outcomes::drain::{
+    AgentIds, ClusterReading, DrainObstacle, Guard, Settings, Step, outages, relied_on,
+};
 use outcomes::{Agent, Framework, Task};
 use proto::mesos::TaskState::{self, TaskFailed, TaskFinished, TaskKilled, TaskRunning};
 use proto::mesos::task_status::Reason;
 
 struct Site {
-    reading: Reading<'static>,
+    reading: ClusterReading<'static>,
     guard: Guard,
     has_health_checks: bool,
     hardware: room::Hardware,
@@ -48,7 +50,7 @@ fn settings() -> Settings {
     }
 }
 
-fn text(obstacles: &[Obstacle]) -> String {
+fn text(obstacles: &[DrainObstacle]) -> String {
     let lines: Vec<_> = obstacles.iter().map(|one| one.text.as_str()).collect();
     lines.join("; ")
 }
@@ -57,7 +59,7 @@ impl Site {
     /// Each task is `NAME@AGENT` or `FRAMEWORK/NAME@AGENT`, and has run for an hour.
     fn new(tasks: &str, has_health_checks: bool) -> Self {
         let mut site = Self {
-            reading: Reading::default(),
+            reading: ClusterReading::default(),
             guard: Guard::default(),
             has_health_checks,
             hardware: room::Hardware::default(),

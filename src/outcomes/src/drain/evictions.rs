@@ -11,19 +11,19 @@ use proto::mesos::v1::master::response::GetState;
 use super::mobility::Listing;
 use super::room::Pin;
 use super::rule::Service;
-use super::{Guard, MEMORY_SECONDS, Obstacle, Scene, Stranded, task_key};
+use super::{DrainObstacle, Guard, IndexedReading, MEMORY_SECONDS, Stranded, task_key};
 use crate::{Condition, Task};
 
 impl Guard {
     /// Whether a move or an earlier drain may have stopped it. No status tells a move from a
     /// scheduler's own kill, so every kill counts on an agent that was already out of service.
-    pub(super) fn was_evicted(&self, scene: &Scene<'_>, task: &Task<'_>) -> bool {
+    pub(super) fn was_evicted(&self, indexed: &IndexedReading<'_>, task: &Task<'_>) -> bool {
         let agent = &*task.agent_id;
         if self.drained.contains(agent) {
             return false;
         }
-        if task.is_live() || scene.killed.contains(&task_key(task)) {
-            return scene.is_leaving(task);
+        if task.is_live() || indexed.killed.contains(&task_key(task)) {
+            return indexed.is_leaving(task);
         }
 
         // Some executors report a killed replica as finished.
@@ -33,35 +33,38 @@ impl Guard {
         // Another team's service that its own health check keeps killing must not hold up a drain.
         was_killed
             && task.condition() != Condition::Crashed
-            && scene.reading.now.time - task.updated < MEMORY_SECONDS
-            && (scene.is_leaving(task) || self.resumed.iter().any(|ids| ids.contains(agent)))
+            && indexed.reading.now.time - task.updated < MEMORY_SECONDS
+            && (indexed.is_leaving(task) || self.resumed.iter().any(|ids| ids.contains(agent)))
     }
 
     /// The services that use the selected agents, and lack their count after an eviction.
     pub(super) fn short_after_evictions(
         &mut self,
-        scene: &Scene<'_>,
+        indexed: &IndexedReading<'_>,
         state: &GetState,
-    ) -> Vec<Obstacle> {
+    ) -> Vec<DrainObstacle> {
         let mut obstacles = Vec::new();
-        for service in scene.declared() {
+        for service in indexed.declared() {
             let tasks = service.group.tasks.iter().copied();
-            let evicted: Vec<_> = tasks.filter(|task| self.was_evicted(scene, task)).collect();
+            let evicted: Vec<_> = tasks
+                .filter(|task| self.was_evicted(indexed, task))
+                .collect();
             let selected = &self.settings.selected;
             let has_remaining = !service.group.live_on(selected).is_empty();
             let was_selected = evicted
                 .iter()
                 .any(|task| selected.contains(&*task.agent_id));
             let is_affected = !evicted.is_empty() && (has_remaining || was_selected);
-            if !is_affected || !self.is_short(scene, service) {
+            if !is_affected || !self.is_short(indexed, service) {
                 continue;
             }
 
-            if !has_remaining && let Some(pin) = self.pin_of_lost(scene, service, &evicted, state) {
-                let stranded = Stranded::new(scene, service, pin);
+            if !has_remaining && let Some(pin) = self.pin_of_lost(indexed, service, &evicted, state)
+            {
+                let stranded = Stranded::new(indexed, service, pin);
                 self.stranded.insert(service.key.clone(), stranded);
             } else {
-                obstacles.push(self.shortage(scene, service));
+                obstacles.push(self.shortage(indexed, service));
             }
         }
         obstacles
@@ -71,18 +74,18 @@ impl Guard {
     /// first one did.
     fn pin_of_lost<'a>(
         &self,
-        scene: &Scene<'a>,
+        indexed: &IndexedReading<'a>,
         service: Service<'a>,
         evicted: &[&'a Task<'a>],
         state: &GetState,
     ) -> Option<Pin> {
-        let stable = self.stable(scene, service.group);
+        let stable = self.stable(indexed, service.group);
         if stable.len() + 1 != service.wanted || service.group.live().count() > stable.len() {
             return None;
         }
 
         // The leader may have forgotten the evicted replica, and then another shows what it needs.
-        let listing = Listing::new(scene, state);
+        let listing = Listing::new(indexed, state);
         let latest = evicted
             .iter()
             .max_by(|a, b| a.updated.total_cmp(&b.updated));
@@ -91,7 +94,7 @@ impl Guard {
             .first()
             .and_then(|task| listing.demand_of_another(task));
 
-        let room = self.room(scene, state);
+        let room = self.room(indexed, state);
         (own.into_iter().chain(other))
             .filter_map(|demand| room.pin(&demand))
             .find(|pin| self.may_strand(service, *pin))

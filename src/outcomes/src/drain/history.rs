@@ -9,7 +9,7 @@ use std::collections::HashMap;
 
 use super::groups::Group;
 use super::returns::was_drained;
-use super::{Guard, MEMORY_SECONDS, Obstacle, Scene};
+use super::{DrainObstacle, Guard, IndexedReading, MEMORY_SECONDS};
 use crate::{Condition, Observation, Task};
 
 /// By agent ID. What stopped before that time was not stopped by the agent's present drain.
@@ -26,18 +26,21 @@ fn latest_launches<'a>(now: &'a Observation<'a>) -> HashMap<&'a str, f64> {
 
 impl Guard {
     /// Only for services that use the selected agents.
-    pub(super) fn missing_after_other_drains(&self, scene: &Scene<'_>) -> Vec<Obstacle> {
-        let launches = latest_launches(&scene.reading.now);
+    pub(super) fn missing_after_other_drains(
+        &self,
+        indexed: &IndexedReading<'_>,
+    ) -> Vec<DrainObstacle> {
+        let launches = latest_launches(&indexed.reading.now);
         let is_displaced = |task: &Task<'_>| {
-            scene.is_leaving(task)
+            indexed.is_leaving(task)
                 && task.ran()
                 && (task.is_live()
                     || was_drained(task) && task.updated >= launches[&*task.agent_id])
-                && !scene.has_lost_its_purpose(task)
+                && !indexed.has_lost_its_purpose(task)
         };
         let is_selected = |task: &Task<'_>| self.settings.selected.contains(&*task.agent_id);
         let mut obstacles = Vec::new();
-        for (key, group) in &scene.groups {
+        for (key, group) in &indexed.groups {
             if group.wanted.is_some() {
                 continue;
             }
@@ -53,20 +56,20 @@ impl Guard {
                 .iter()
                 .all(|task| self.drained.contains(&*task.agent_id))
                 || !self.protects(key, group)
-                || key.has_ended(&scene.index)
+                || key.has_ended(&indexed.index)
             {
                 continue;
             }
-            let missing = self.unreplaced(scene, group, displaced);
+            let missing = self.unreplaced(indexed, group, displaced);
             if !missing.is_empty() && group.live().chain(missing.iter().copied()).any(is_selected) {
                 // Healthy replicas from before the drain count even if they are not stable yet.
                 let older = group.live().filter(|task| {
-                    scene.index.is_healthy(task)
-                        && !scene.is_leaving(task)
+                    indexed.index.is_healthy(task)
+                        && !indexed.is_leaving(task)
                         && task.started <= missing[0].updated
                 });
-                let replicas = older.count().max(self.stable(scene, group).len()) + missing.len();
-                obstacles.push(self.describe_shortage(scene, key, group, replicas));
+                let replicas = older.count().max(self.stable(indexed, group).len()) + missing.len();
+                obstacles.push(self.describe_shortage(indexed, key, group, replicas));
             }
         }
         obstacles
@@ -75,7 +78,7 @@ impl Guard {
     /// Pairs each displaced replica with a later launch, and returns the rest.
     fn unreplaced<'a>(
         &self,
-        scene: &Scene<'a>,
+        indexed: &IndexedReading<'a>,
         group: &Group<'a>,
         mut displaced: Vec<&'a Task<'a>>,
     ) -> Vec<&'a Task<'a>> {
@@ -106,7 +109,7 @@ impl Guard {
             });
         // A replica that has moved twice needs only one replacement.
         let mut launches: Vec<_> = ended
-            .chain(self.stable(scene, group))
+            .chain(self.stable(indexed, group))
             .chain(displaced.iter().copied())
             .map(|task| task.started)
             .collect();

@@ -13,7 +13,7 @@
 use std::collections::BTreeSet;
 
 use super::groups::{Group, GroupKey};
-use super::{Guard, MEMORY_SECONDS, Obstacle, Scene, task_key};
+use super::{DrainObstacle, Guard, IndexedReading, MEMORY_SECONDS, task_key};
 use crate::{Condition, Task};
 
 pub(super) const RESTORE: &str = "To keep a service up, first bring its missing replica back: \
@@ -48,13 +48,13 @@ impl Guard {
     /// stays down, so a database that already lacks one would lose its majority.
     pub(super) fn earlier_loss<'a>(
         &self,
-        scene: &Scene<'a>,
+        indexed: &IndexedReading<'a>,
         key: &GroupKey,
         group: &Group<'a>,
-    ) -> Option<Obstacle> {
-        let index = &scene.index;
+    ) -> Option<DrainObstacle> {
+        let index = &indexed.index;
         let now = index.now.time;
-        let leaving = scene.remaining_on(group, &self.settings.selected);
+        let leaving = indexed.remaining_on(group, &self.settings.selected);
         if !group.is_listed
             || group.wanted.is_some()
             || group.longest_job_seconds(now).is_some()
@@ -63,7 +63,7 @@ impl Guard {
             return None;
         }
 
-        let stable = self.stable(scene, group);
+        let stable = self.stable(indexed, group);
         let lost = group.unreplaced(&stable).into_iter().find(|task| {
             matches!(task.condition(), Condition::Crashed | Condition::Displaced)
                 && now - task.updated < MEMORY_SECONDS
@@ -74,32 +74,32 @@ impl Guard {
                 index.locate(task),
                 task.ending()
             ),
-            None => self.unstable_elsewhere(scene, group, &stable)?,
+            None => self.unstable_elsewhere(indexed, group, &stable)?,
         };
-        Some(Obstacle::new(index, key, cause).with_remedy(RESTORE))
+        Some(DrainObstacle::new(index, key, cause).with_remedy(RESTORE))
     }
 
     /// A replica that runs but does not serve costs a database as much as one that has crashed.
     /// Those on the selected agents do not count, so that a faulty agent can be drained.
     fn unstable_elsewhere<'a>(
         &self,
-        scene: &Scene<'a>,
+        indexed: &IndexedReading<'a>,
         group: &Group<'a>,
         stable: &[&Task<'_>],
     ) -> Option<String> {
         let stable: BTreeSet<_> = stable.iter().copied().map(task_key).collect();
         let task = group.live().find(|task| {
             !self.settings.selected.contains(&*task.agent_id)
-                && !scene.is_leaving(task)
+                && !indexed.is_leaving(task)
                 && !stable.contains(&task_key(task))
         })?;
 
-        let place = scene.index.locate(task);
+        let place = indexed.index.locate(task);
         Some(match task.condition() {
-            _ if scene.index.is_cut_off(task) => format!("{place} is out of contact"),
+            _ if indexed.index.is_cut_off(task) => format!("{place} is out of contact"),
             Condition::Unhealthy => format!("{place} fails its health check"),
             Condition::Starting => format!("{place} is not {} yet", group.good_state()),
-            _ => self.describe_probation(scene, group, task),
+            _ => self.describe_probation(indexed, group, task),
         })
     }
 }

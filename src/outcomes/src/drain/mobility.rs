@@ -7,7 +7,7 @@ use std::time::Duration;
 use proto::mesos::v1::master::response::{GetState, get_executors};
 use proto::mesos::v1::{self, AgentInfo, ExecutorInfo, executor_info};
 
-use super::Scene;
+use super::IndexedReading;
 use super::room::{Demand, is_volume};
 use super::unique::Uniqueness;
 use crate::Task;
@@ -110,9 +110,9 @@ pub(super) struct Listing<'a> {
 }
 
 impl<'a> Listing<'a> {
-    pub(super) fn new(scene: &Scene<'a>, state: &'a GetState) -> Self {
+    pub(super) fn new(indexed: &IndexedReading<'a>, state: &'a GetState) -> Self {
         let mut listing = Self {
-            services: scene.index.services.clone(),
+            services: indexed.index.services.clone(),
             ..Self::default()
         };
         for agent in state.get_agents.iter().flat_map(|list| &list.agents) {
@@ -149,10 +149,20 @@ impl<'a> Listing<'a> {
             }
         }
 
-        for task in scene.reading.now.tasks.iter().filter(|task| task.is_live()) {
+        for task in indexed
+            .reading
+            .now
+            .tasks
+            .iter()
+            .filter(|task| task.is_live())
+        {
             listing.live.insert(key_of_observed(task), task);
         }
-        for group in scene.groups.values().filter(|group| group.wanted.is_some()) {
+        for group in indexed
+            .groups
+            .values()
+            .filter(|group| group.wanted.is_some())
+        {
             listing.counted.extend(group.live().map(key_of_observed));
         }
         listing

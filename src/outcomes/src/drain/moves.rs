@@ -10,12 +10,12 @@ use proto::mesos::v1::master::response::GetState;
 
 use super::mobility::Replica;
 use super::rule::no_room;
-use super::{AgentIds, Guard, Obstacle, Reading, Scene, task_key};
+use super::{AgentIds, ClusterReading, DrainObstacle, Guard, IndexedReading, task_key};
 use crate::Task;
 
 #[derive(Debug, PartialEq)]
 pub enum Step {
-    Wait(Vec<Obstacle>),
+    Wait(Vec<DrainObstacle>),
     /// Kill this replica, and call [`Guard::record_move`].
     Move(Move),
     Drain,
@@ -36,36 +36,36 @@ pub struct Move {
 impl Guard {
     /// Whether the guard needs the master's state. Otherwise an empty one will do.
     /// `next` are the agents for [`Guard::next_step`], if that is called.
-    pub fn needs_state(&mut self, reading: &Reading<'_>, next: &AgentIds) -> bool {
-        let scene = self.observe(reading);
-        let has_declared = scene.declared().any(|service| {
+    pub fn needs_state(&mut self, reading: &ClusterReading<'_>, next: &AgentIds) -> bool {
+        let indexed = self.observe(reading);
+        let has_declared = indexed.declared().any(|service| {
             let is_short = service.group.live().count() < service.wanted;
             service.group.tasks.iter().any(|task| {
-                next.contains(&*task.agent_id) || is_short && self.was_evicted(&scene, task)
+                next.contains(&*task.agent_id) || is_short && self.was_evicted(&indexed, task)
             })
         });
 
         // Only the state shows whether the replicas of such a service have volumes.
         has_declared
-            || scene.groups.iter().any(|(key, group)| {
-                !group.live_on(next).is_empty() && self.earlier_loss(&scene, key, group).is_some()
+            || indexed.groups.iter().any(|(key, group)| {
+                !group.live_on(next).is_empty() && self.earlier_loss(&indexed, key, group).is_some()
             })
     }
 
     /// After [`Step::Drain`], the replicas on `agents` are awaited, so the caller must drain them.
     pub fn next_step(
         &mut self,
-        reading: &Reading<'_>,
+        reading: &ClusterReading<'_>,
         agents: &AgentIds,
         state: &GetState,
     ) -> Step {
-        let scene = self.observe(reading);
-        let missing = self.missing_in(&scene, state);
+        let indexed = self.observe(reading);
+        let missing = self.missing_in(&indexed, state);
         if !missing.is_empty() {
             return Step::Wait(missing);
         }
 
-        let plan = self.plan(&scene, agents, state);
+        let plan = self.plan(&indexed, agents, state);
         if !plan.waits.is_empty() {
             return Step::Wait(plan.waits);
         }
@@ -73,21 +73,21 @@ impl Guard {
             self.note(line.clone());
         }
 
-        let mut obstacles = self.dangers(&scene, agents, &plan.stopped_singly);
+        let mut obstacles = self.dangers(&indexed, agents, &plan.stopped_singly);
         // Moves must not take the room of the agents' other services.
-        if !plan.moving.is_empty() || self.has_moved_from(&scene, agents) {
-            obstacles.extend(plan.crowded_out.iter().map(|key| no_room(&scene, key)));
+        if !plan.moving.is_empty() || self.has_moved_from(&indexed, agents) {
+            obstacles.extend(plan.crowded_out.iter().map(|key| no_room(&indexed, key)));
         }
         if !obstacles.is_empty() {
             return Step::Wait(obstacles);
         }
 
         if let Some(first) = plan.moving.first() {
-            return Step::Move(self.move_of(&scene, first));
+            return Step::Move(self.move_of(&indexed, first));
         }
 
         let is_drained = |task: &Task<'_>| agents.contains(&*task.agent_id);
-        self.expect_replacements(&scene, is_drained, &plan.unreplaced);
+        self.expect_replacements(&indexed, is_drained, &plan.unreplaced);
         for (key, stranded) in plan.stranded {
             self.stranded.insert(key.clone(), stranded);
         }
@@ -96,31 +96,31 @@ impl Guard {
     }
 
     /// The master has accepted the kill. `reading` is the one that led to it.
-    pub fn record_move(&mut self, reading: &Reading<'_>, done: &Move) {
-        let scene = self.observe(reading);
+    pub fn record_move(&mut self, reading: &ClusterReading<'_>, done: &Move) {
+        let indexed = self.observe(reading);
         let killed: BTreeSet<_> = ([&done.task_id].into_iter().chain(&done.companions))
             .map(|id| [&done.framework_id, id, &done.agent_id].map(String::clone))
             .collect();
 
         let is_killed = |task: &Task<'_>| killed.contains(&task_key(task));
-        self.expect_replacements(&scene, is_killed, &BTreeSet::new());
+        self.expect_replacements(&indexed, is_killed, &BTreeSet::new());
         self.killed.extend(killed);
     }
 
-    fn move_of(&self, scene: &Scene<'_>, replica: &Replica<'_>) -> Move {
+    fn move_of(&self, indexed: &IndexedReading<'_>, replica: &Replica<'_>) -> Move {
         let task = replica.task;
         Move {
             framework_id: task.framework_id.to_string(),
             task_id: task.id.to_string(),
             agent_id: task.agent_id.to_string(),
             grace_period: replica.grace_period(self.settings.max_grace_period),
-            description: format!("service {}: {}", task.service(), scene.index.locate(task)),
+            description: format!("service {}: {}", task.service(), indexed.index.locate(task)),
             companions: Vec::from_iter(replica.companions.iter().map(|one| one.id.to_string())),
         }
     }
 
-    fn has_moved_from(&self, scene: &Scene<'_>, agents: &AgentIds) -> bool {
-        let mut replicas = scene.declared().flat_map(|service| &service.group.tasks);
-        replicas.any(|task| agents.contains(&*task.agent_id) && self.was_evicted(scene, task))
+    fn has_moved_from(&self, indexed: &IndexedReading<'_>, agents: &AgentIds) -> bool {
+        let mut replicas = indexed.declared().flat_map(|service| &service.group.tasks);
+        replicas.any(|task| agents.contains(&*task.agent_id) && self.was_evicted(indexed, task))
     }
 }

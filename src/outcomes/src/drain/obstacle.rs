@@ -6,7 +6,7 @@ use super::groups::GroupKey;
 use crate::index::Index;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Obstacle {
+pub struct DrainObstacle {
     /// A line for the operator.
     pub text: String,
     /// The value for `--ignore` that removes this obstacle, and no other team's protection.
@@ -15,7 +15,7 @@ pub struct Obstacle {
     pub remedy: Option<&'static str>,
 }
 
-impl Obstacle {
+impl DrainObstacle {
     pub(super) fn new(index: &Index<'_>, key: &GroupKey, cause: impl fmt::Display) -> Self {
         Self {
             text: format!("{}: {cause}", key.describe(index)),
@@ -30,7 +30,7 @@ impl Obstacle {
     }
 }
 
-impl From<String> for Obstacle {
+impl From<String> for DrainObstacle {
     fn from(text: String) -> Self {
         Self {
             text,

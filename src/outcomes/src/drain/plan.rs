@@ -8,11 +8,11 @@ use super::groups::{Group, GroupKey};
 use super::mobility::{Hindrance, Listing, Replica};
 use super::room::Room;
 use super::rule::{Departure, Service};
-use super::{AgentIds, Guard, Obstacle, Scene, Stranded, TaskKey, task_key};
+use super::{AgentIds, DrainObstacle, Guard, IndexedReading, Stranded, TaskKey, task_key};
 
 #[derive(Default)]
 pub(super) struct Plan<'a> {
-    pub(super) waits: Vec<Obstacle>,
+    pub(super) waits: Vec<DrainObstacle>,
     pub(super) moving: Vec<Replica<'a>>,
     pub(super) stranded: Vec<(&'a GroupKey, Stranded)>,
     /// The tasks of the stranded replicas.
@@ -31,33 +31,36 @@ pub(super) struct Plan<'a> {
 
 impl Guard {
     /// The room on the agents that stay in service.
-    pub(super) fn room<'a>(&self, scene: &Scene<'_>, state: &'a GetState) -> Room<'a> {
-        let agents = scene.reading.now.agents.iter();
+    pub(super) fn room<'a>(&self, indexed: &IndexedReading<'_>, state: &'a GetState) -> Room<'a> {
+        let agents = indexed.reading.now.agents.iter();
         let silent = agents.filter(|agent| !agent.connected);
 
         let mut excluded = self.settings.selected.clone();
         excluded.extend(silent.map(|agent| agent.id.to_string()));
-        Room::new(state, &excluded, &self.ending_tasks(scene))
+        Room::new(state, &excluded, &self.ending_tasks(indexed))
     }
 
     pub(super) fn plan<'a>(
         &self,
-        scene: &'a Scene<'a>,
+        indexed: &'a IndexedReading<'a>,
         agents: &AgentIds,
         state: &'a GetState,
     ) -> Plan<'a> {
-        let listing = Listing::new(scene, state);
-        let mut room = self.room(scene, state);
+        let listing = Listing::new(indexed, state);
+        let mut room = self.room(indexed, state);
         let mut plan = Plan::default();
         let mut waiting = BTreeSet::new();
 
-        for (service, verdict) in self.judge(scene, &listing, &mut room) {
-            if scene.remaining_on(service.group, agents).is_empty() {
+        for (service, verdict) in self.judge(indexed, &listing, &mut room) {
+            if indexed.remaining_on(service.group, agents).is_empty() {
                 continue;
             }
 
-            match scene.awaited_update(service, &verdict).map_or(verdict, Err) {
-                Ok(departure) => plan.add(scene, agents, service, departure),
+            match indexed
+                .awaited_update(service, &verdict)
+                .map_or(verdict, Err)
+            {
+                Ok(departure) => plan.add(indexed, agents, service, departure),
                 Err(obstacle) => {
                     waiting.insert(service.key);
                     plan.waits.push(obstacle);
@@ -65,10 +68,10 @@ impl Guard {
             }
         }
 
-        for (key, group) in &scene.groups {
+        for (key, group) in &indexed.groups {
             if group.is_listed && !waiting.contains(key) {
-                let replicas = plan.drained_replicas(scene, agents, group, &listing);
-                self.plan_drained(scene, key, replicas, &mut room, &mut plan);
+                let replicas = plan.drained_replicas(indexed, agents, group, &listing);
+                self.plan_drained(indexed, key, replicas, &mut room, &mut plan);
             }
         }
         plan
@@ -77,7 +80,7 @@ impl Guard {
     /// For the replicas of a service that the drain itself kills, wherever they may run next.
     fn plan_drained<'a>(
         &self,
-        scene: &Scene<'a>,
+        indexed: &IndexedReading<'a>,
         key: &'a GroupKey,
         replicas: Vec<Replica<'a>>,
         room: &mut Room<'_>,
@@ -85,7 +88,7 @@ impl Guard {
     ) {
         let demands = replicas.iter().map(|one| &one.demand);
         if demands.clone().any(|demand| demand.has_volume) {
-            match self.earlier_loss(scene, key, &scene.groups[key]) {
+            match self.earlier_loss(indexed, key, &indexed.groups[key]) {
                 Some(obstacle) => plan.waits.push(obstacle),
                 None => plan.with_volumes.push(key),
             }
@@ -100,7 +103,7 @@ impl<'a> Plan<'a> {
     /// Adds the part of a departure that is due before or with the drain of `agents`.
     fn add(
         &mut self,
-        scene: &Scene<'_>,
+        indexed: &IndexedReading<'_>,
         agents: &AgentIds,
         service: Service<'a>,
         departure: Departure<'a>,
@@ -112,7 +115,7 @@ impl<'a> Plan<'a> {
         if let Some((replica, pin)) = &stranded {
             tasks.extend(replica.tasks());
             self.unreplaced.extend(replica.tasks().map(task_key));
-            let stranded = Stranded::new(scene, service, *pin);
+            let stranded = Stranded::new(indexed, service, *pin);
             self.stranded.push((service.key, stranded));
         }
 
@@ -124,7 +127,7 @@ impl<'a> Plan<'a> {
             self.placed.extend(keys.clone());
         }
         if let Some(hindrance) = departure.hindrance {
-            let name = service.key.describe(&scene.index);
+            let name = service.key.describe(&indexed.index);
             let line = format!("Not moving {name} one replica at a time: {hindrance}");
             self.not_moving.push(line);
             return;
@@ -133,7 +136,7 @@ impl<'a> Plan<'a> {
 
         // Replicas on later agents leave now if the count would otherwise stay short for good.
         let is_due =
-            |one: &Replica<'_>| is_next(one) || scene.is_sick(one.task) || stranded.is_some();
+            |one: &Replica<'_>| is_next(one) || indexed.is_sick(one.task) || stranded.is_some();
         self.moving
             .extend(departure.moving.into_iter().filter(is_due));
     }
@@ -141,12 +144,12 @@ impl<'a> Plan<'a> {
     /// The group's replicas on `agents` that no departure has placed.
     fn drained_replicas(
         &self,
-        scene: &Scene<'_>,
+        indexed: &IndexedReading<'_>,
         agents: &AgentIds,
         group: &Group<'a>,
         listing: &Listing<'a>,
     ) -> Vec<Replica<'a>> {
-        let tasks = scene.remaining_on(group, agents).into_iter();
+        let tasks = indexed.remaining_on(group, agents).into_iter();
         tasks
             .filter(|task| !self.placed.contains(&task_key(task)))
             .filter_map(|task| listing.replica(task))

@@ -8,14 +8,17 @@ use super::groups::{Group, GroupKey};
 use super::mobility::Listing;
 use super::plan::Plan;
 use super::readiness::NOT_SUBSCRIBED;
-use super::{AgentIds, Guard, Obstacle, Reading, Scene, Settings, Stranded, groups, task_key};
+use super::{
+    AgentIds, ClusterReading, DrainObstacle, Guard, IndexedReading, Settings, Stranded, groups,
+    task_key,
+};
 use crate::Observation;
 use crate::index::Index;
 
 #[derive(Debug, Default)]
 pub struct Preview {
     /// What the drain would wait for before it kills a replica of the service in question.
-    pub obstacles: Vec<Obstacle>,
+    pub obstacles: Vec<DrainObstacle>,
     /// The notes of [`Guard::take_notes`] about replicas that are drained together.
     pub not_moving: Vec<String>,
     /// The services whose replicas leave one at a time.
@@ -41,7 +44,7 @@ pub fn frameworks_to_move(now: &Observation<'_>, settings: &Settings) -> BTreeSe
     frameworks
 }
 
-pub fn preview(mut reading: Reading<'_>, settings: &Settings, state: &GetState) -> Preview {
+pub fn preview(mut reading: ClusterReading<'_>, settings: &Settings, state: &GetState) -> Preview {
     // A probation ends by itself.
     let mut guard = Guard::new(Settings {
         min_healthy_seconds: 0.0,
@@ -54,45 +57,57 @@ pub fn preview(mut reading: Reading<'_>, settings: &Settings, state: &GetState) 
     for agent in &mut reading.now.agents {
         agent.active &= !settings.selected.contains(&*agent.id);
     }
-    let scene = guard.observe(&reading);
+    let indexed = guard.observe(&reading);
     let agents = &settings.selected - &reading.draining;
-    let plan = guard.plan(&scene, &agents, state);
+    let plan = guard.plan(&indexed, &agents, state);
 
     obstacles.extend(plan.waits.iter().cloned());
-    obstacles.extend(without_scheduler(&scene, &agents));
+    obstacles.extend(without_scheduler(&indexed, &agents));
     let mut seen = HashSet::new();
     obstacles.retain(|obstacle| seen.insert(obstacle.text.clone()));
 
-    let unchecked = unchecked_services(&scene, &agents, state);
+    let unchecked = unchecked_services(&indexed, &agents, state);
     Preview {
         obstacles,
-        movable: movable_services(&scene, &agents, &plan),
-        unreplaced: without_replacement(&scene, &plan, settings),
+        movable: movable_services(&indexed, &agents, &plan),
+        unreplaced: without_replacement(&indexed, &plan, settings),
         lacks_labels: unchecked.iter().any(|(_, group)| group.wanted.is_none()),
-        unchecked: Vec::from_iter(unchecked.iter().map(|(key, _)| key.describe(&scene.index))),
+        unchecked: Vec::from_iter(
+            unchecked
+                .iter()
+                .map(|(key, _)| key.describe(&indexed.index)),
+        ),
         stranded: plan.stranded.into_iter().map(|(_, one)| one).collect(),
         not_moving: plan.not_moving,
     }
 }
 
-fn movable_services(scene: &Scene<'_>, agents: &AgentIds, plan: &Plan<'_>) -> BTreeSet<String> {
+fn movable_services(
+    indexed: &IndexedReading<'_>,
+    agents: &AgentIds,
+    plan: &Plan<'_>,
+) -> BTreeSet<String> {
     let mut services = BTreeSet::new();
-    for (key, group) in scene.groups.iter().filter(|(_, group)| group.is_listed) {
-        let tasks = scene.remaining_on(group, agents);
+    for (key, group) in indexed.groups.iter().filter(|(_, group)| group.is_listed) {
+        let tasks = indexed.remaining_on(group, agents);
         let mut keys = tasks.iter().copied().map(task_key);
         if !tasks.is_empty() && keys.all(|key| plan.stopped_singly.contains(&key)) {
-            services.insert(key.describe(&scene.index));
+            services.insert(key.describe(&indexed.index));
         }
     }
     services
 }
 
-fn without_replacement(scene: &Scene<'_>, plan: &Plan<'_>, settings: &Settings) -> Vec<String> {
-    let index = &scene.index;
+fn without_replacement(
+    indexed: &IndexedReading<'_>,
+    plan: &Plan<'_>,
+    settings: &Settings,
+) -> Vec<String> {
+    let index = &indexed.index;
     let mut lines = Vec::new();
     for key in &plan.crowded_out {
         // A presumed job gets time to finish, and then needs no room.
-        let job_seconds = scene.groups[key].longest_job_seconds(index.now.time);
+        let job_seconds = indexed.groups[key].longest_job_seconds(index.now.time);
         if job_seconds.is_none() {
             lines.push(format!(
                 "the other active agents have no room for {}. The drain can stop its replicas \
@@ -117,15 +132,15 @@ fn without_replacement(scene: &Scene<'_>, plan: &Plan<'_>, settings: &Settings) 
     lines
 }
 
-fn without_scheduler(scene: &Scene<'_>, agents: &AgentIds) -> Vec<Obstacle> {
-    let index = &scene.index;
+fn without_scheduler(indexed: &IndexedReading<'_>, agents: &AgentIds) -> Vec<DrainObstacle> {
+    let index = &indexed.index;
     let mut obstacles = Vec::new();
-    for (key, group) in scene.groups.iter().filter(|(_, group)| group.is_listed) {
+    for (key, group) in indexed.groups.iter().filter(|(_, group)| group.is_listed) {
         if let Some(task) = group.live_on(agents).first()
             && !index.is_subscribed(&task.framework_id)
             && !key.has_ended(index)
         {
-            obstacles.push(Obstacle::new(index, key, NOT_SUBSCRIBED));
+            obstacles.push(DrainObstacle::new(index, key, NOT_SUBSCRIBED));
         }
     }
     obstacles
@@ -133,12 +148,12 @@ fn without_scheduler(scene: &Scene<'_>, agents: &AgentIds) -> Vec<Obstacle> {
 
 /// Sidecars are left out. If they got labels too, their groups could no longer move singly.
 fn unchecked_services<'a>(
-    scene: &'a Scene<'a>,
+    indexed: &'a IndexedReading<'a>,
     agents: &AgentIds,
     state: &'a GetState,
 ) -> Vec<(&'a GroupKey, &'a Group<'a>)> {
-    let listing = Listing::new(scene, state);
-    let listed = scene.groups.iter().filter(|(_, group)| group.is_listed);
+    let listing = Listing::new(indexed, state);
+    let listed = indexed.groups.iter().filter(|(_, group)| group.is_listed);
     listed
         .filter(|(_, group)| {
             let mut tasks = group.live_on(agents).into_iter();

@@ -21,7 +21,7 @@ use proto::mesos::TaskState;
 
 use super::groups::{Group, GroupKey};
 use super::losses::RESTORE;
-use super::{Guard, Obstacle, Scene, TaskKey, task_key};
+use super::{DrainObstacle, Guard, IndexedReading, TaskKey, task_key};
 use crate::{Condition, Task, WINDOW_SECONDS};
 
 /// Ends the line about a service whose scheduler has launched nothing.
@@ -59,7 +59,7 @@ impl Expectation {
         self.displaced.len() + self.others.len()
     }
 
-    fn record_releases(&mut self, scene: &Scene<'_>, group: &Group<'_>) {
+    fn record_releases(&mut self, indexed: &IndexedReading<'_>, group: &Group<'_>) {
         let finished = group
             .tasks
             .iter()
@@ -68,10 +68,10 @@ impl Expectation {
         for task in group.tasks.iter().filter(|task| task.updated >= self.time) {
             let key = task_key(task);
             if task.condition() == Condition::Stopped
-                && !scene.index.is_completed(&task.framework_id)
+                && !indexed.index.is_completed(&task.framework_id)
                 && (task.state == TaskState::TaskKilling || self.killed.insert(key.clone()))
             {
-                self.last_kill = Some(scene.reading.elapsed);
+                self.last_kill = Some(indexed.reading.elapsed);
             }
 
             let is_other = self.others.contains(&key);
@@ -80,14 +80,14 @@ impl Expectation {
             if is_other
                 && !self.is_job
                 && group.was_relaunched(task)
-                && !scene.has_lost_its_purpose(task)
+                && !indexed.has_lost_its_purpose(task)
             {
                 self.released.remove(&key);
                 continue;
             }
 
             let is_released = match task.condition() {
-                _ if was_counted && scene.has_lost_its_purpose(task) => true,
+                _ if was_counted && indexed.has_lost_its_purpose(task) => true,
                 Condition::Stopped => is_other,
                 Condition::Crashed => is_other && self.is_job && last_finish > self.time,
                 Condition::Finished if is_other => task.may_be_job(),
@@ -113,7 +113,12 @@ impl Expectation {
         }
     }
 
-    fn expected_count(&self, scene: &Scene<'_>, group: &Group<'_>, probation: f64) -> usize {
+    fn expected_count(
+        &self,
+        indexed: &IndexedReading<'_>,
+        group: &Group<'_>,
+        probation: f64,
+    ) -> usize {
         let remaining = self.replicas().saturating_sub(self.released.len());
         if self.is_job {
             return remaining;
@@ -123,13 +128,13 @@ impl Expectation {
 
         // Between a kill and the relaunch, a service looks as if it had been scaled down.
         match self.last_kill {
-            Some(time) if scene.reading.elapsed - time < probation => count.max(self.count),
+            Some(time) if indexed.reading.elapsed - time < probation => count.max(self.count),
             _ => count,
         }
     }
 }
 
-impl<'a> Scene<'a> {
+impl<'a> IndexedReading<'a> {
     /// The groups with this one's name, each with the ID of its framework.
     fn namesakes(&self, key: &GroupKey) -> impl Iterator<Item = (&String, &Group<'a>)> {
         self.groups
@@ -143,12 +148,12 @@ impl Guard {
     /// The displaced tasks in `stranded` need no replacement.
     pub(super) fn expect_replacements(
         &mut self,
-        scene: &Scene<'_>,
+        indexed: &IndexedReading<'_>,
         is_displaced: impl Fn(&Task<'_>) -> bool,
         stranded: &BTreeSet<TaskKey>,
     ) {
-        let time = scene.reading.now.time;
-        for (key, group) in &scene.groups {
+        let time = indexed.reading.now.time;
+        for (key, group) in &indexed.groups {
             let usual_seconds = group.usual_job_seconds(time).unwrap_or(f64::INFINITY);
             let mut expectation = Expectation {
                 shortest_retry_seconds: self.settings.min_healthy_seconds.min(usual_seconds / 2.0),
@@ -176,7 +181,7 @@ impl Guard {
             if (has_stranded || !expectation.displaced.is_empty()) && self.protects(key, group) {
                 expectation.original_count = expectation.replicas();
                 expectation.count = expectation.replicas();
-                expectation.namesakes = scene
+                expectation.namesakes = indexed
                     .namesakes(key)
                     .filter(|(_, other)| other.wanted.is_some())
                     .map(|(id, _)| id.clone())
@@ -186,36 +191,39 @@ impl Guard {
         }
     }
 
-    pub(super) fn unmet_expectations(&mut self, scene: &Scene<'_>) -> Vec<Obstacle> {
+    pub(super) fn unmet_expectations(
+        &mut self,
+        indexed: &IndexedReading<'_>,
+    ) -> Vec<DrainObstacle> {
         let forgotten = Group::default();
         let mut obstacles = Vec::new();
         let mut expectations = std::mem::take(&mut self.expectations);
         expectations.retain(|key, expectation| {
-            if key.has_ended(&scene.index) {
+            if key.has_ended(&indexed.index) {
                 if expectation.outlives_framework {
-                    obstacles.extend(self.missing_after_framework(scene, key, expectation));
+                    obstacles.extend(self.missing_after_framework(indexed, key, expectation));
                     return true;
                 }
                 if !self.replicated.contains(&key.in_all_frameworks()) {
-                    let service = key.describe(&scene.index);
+                    let service = key.describe(&indexed.index);
                     self.note(format!(
                         "Not waiting for {service}: its framework has ended"
                     ));
                 }
                 return false;
             }
-            let group = scene.groups.get(key).unwrap_or(&forgotten);
-            let stable = self.stable(scene, group);
+            let group = indexed.groups.get(key).unwrap_or(&forgotten);
+            let stable = self.stable(indexed, group);
             let expected = if let Some(wanted) = group.wanted {
-                let needed = wanted.saturating_sub(self.sick_on_selected(scene, group));
+                let needed = wanted.saturating_sub(self.sick_on_selected(indexed, group));
                 needed.min(expectation.original_count)
             } else {
-                expectation.record_releases(scene, group);
-                expectation.expected_count(scene, group, self.probation_seconds(scene, group))
+                expectation.record_releases(indexed, group);
+                expectation.expected_count(indexed, group, self.probation_seconds(indexed, group))
             };
             expectation.count = expected;
             if stable.len() < expected {
-                obstacles.push(self.describe_shortage(scene, key, group, expected));
+                obstacles.push(self.describe_shortage(indexed, key, group, expected));
                 return true;
             }
             // From now on the scheduler may also scale the replacements away.
@@ -232,14 +240,14 @@ impl Guard {
     /// The drain may have stopped the scheduler, which then returns as a new framework.
     fn missing_after_framework(
         &self,
-        scene: &Scene<'_>,
+        indexed: &IndexedReading<'_>,
         key: &GroupKey,
         expectation: &Expectation,
-    ) -> Option<Obstacle> {
-        let successors = scene
+    ) -> Option<DrainObstacle> {
+        let successors = indexed
             .namesakes(key)
             .filter(|(id, _)| !expectation.namesakes.contains(*id))
-            .flat_map(|(_, group)| self.stable(scene, group))
+            .flat_map(|(_, group)| self.stable(indexed, group))
             .filter(|task| task.started > expectation.time)
             .count();
 
@@ -247,48 +255,48 @@ impl Guard {
         let cause = format!(
             "its framework has ended, and {successors} of {expected} replicas are healthy in another"
         );
-        (successors < expected).then(|| Obstacle::new(&scene.index, key, cause))
+        (successors < expected).then(|| DrainObstacle::new(&indexed.index, key, cause))
     }
 
     pub(super) fn describe_probation(
         &self,
-        scene: &Scene<'_>,
+        indexed: &IndexedReading<'_>,
         group: &Group<'_>,
         task: &Task<'_>,
     ) -> String {
-        let seconds = self.probation_seconds(scene, group);
+        let seconds = self.probation_seconds(indexed, group);
         format!(
             "{} must stay {} for {seconds:.0} s",
-            scene.index.locate(task),
+            indexed.index.locate(task),
             group.good_state()
         )
     }
 
     pub(super) fn describe_shortage<'a>(
         &self,
-        scene: &Scene<'a>,
+        indexed: &IndexedReading<'a>,
         key: &GroupKey,
         group: &Group<'a>,
         expected: usize,
-    ) -> Obstacle {
-        let text = self.shortage_text(scene, key, group, expected);
-        Obstacle::new(&scene.index, key, text).with_remedy(RESTORE)
+    ) -> DrainObstacle {
+        let text = self.shortage_text(indexed, key, group, expected);
+        DrainObstacle::new(&indexed.index, key, text).with_remedy(RESTORE)
     }
 
     pub(super) fn shortage_text<'a>(
         &self,
-        scene: &Scene<'a>,
+        indexed: &IndexedReading<'a>,
         key: &GroupKey,
         group: &Group<'a>,
         expected: usize,
     ) -> String {
-        let index = &scene.index;
+        let index = &indexed.index;
         let staying = || {
             group
                 .tasks
                 .iter()
                 .copied()
-                .filter(|task| !scene.is_leaving(task))
+                .filter(|task| !indexed.is_leaving(task))
         };
         let latest = |condition| {
             staying()
@@ -301,14 +309,14 @@ impl Guard {
         let crashed = missing.iter().find(|task| {
             task.condition() == Condition::Crashed
                 && index.is_recent(task)
-                && !scene.is_leaving(task)
+                && !indexed.is_leaving(task)
         });
         let good = group.good_state();
         let stopping = group.tasks.iter().find(|task| {
-            task.state == TaskState::TaskKilling || task.is_live() && scene.is_leaving(task)
+            task.state == TaskState::TaskKilling || task.is_live() && indexed.is_leaving(task)
         });
         let cause = if let Some(task) = latest(Condition::Healthy).filter(|_| healthy >= expected) {
-            self.describe_probation(scene, group, task)
+            self.describe_probation(indexed, group, task)
         } else if let Some(task) = latest(Condition::Unhealthy) {
             format!("{} fails its health check", index.locate(task))
         } else if let Some(task) = latest(Condition::Starting) {

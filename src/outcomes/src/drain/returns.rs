@@ -21,7 +21,7 @@ use proto::mesos::v1::master::response::GetState;
 use super::groups::{Group, GroupKey};
 use super::mobility::Listing;
 use super::room::Pin;
-use super::{Guard, MEMORY_SECONDS, Obstacle, Reading, Scene};
+use super::{ClusterReading, DrainObstacle, Guard, IndexedReading, MEMORY_SECONDS};
 use crate::{Condition, Task};
 
 const EXAMINE: &str = "To find the cause, see 'mesos service show NAME' and 'mesos task show TASK'";
@@ -40,18 +40,18 @@ pub(super) fn was_drained(task: &Task<'_>) -> bool {
 }
 
 /// When the agent launched its last task before its latest drain, or an earlier time.
-fn last_launch(scene: &Scene<'_>, agent: &str) -> f64 {
-    let tasks = scene.reading.now.tasks.iter();
+fn last_launch(indexed: &IndexedReading<'_>, agent: &str) -> f64 {
+    let tasks = indexed.reading.now.tasks.iter();
     let tasks = tasks.filter(|task| task.agent_id == agent);
 
     // An agent that was reactivated has launched tasks since that drain.
     let mut drained_at = f64::INFINITY;
-    if !scene.reading.draining.contains(agent) {
+    if !indexed.reading.draining.contains(agent) {
         // Any replica may have exited with 0 since then, so only a drain's own reason dates it.
         let stops = (tasks.clone()).filter(|task| task.reason == Some(Reason::SlaveDraining));
         match stops.map(|task| task.updated).reduce(f64::max) {
             Some(latest) => drained_at = latest,
-            None => return scene.reading.now.time - MEMORY_SECONDS,
+            None => return indexed.reading.now.time - MEMORY_SECONDS,
         }
     }
 
@@ -75,21 +75,21 @@ fn most_at_once(tasks: &[&Task<'_>]) -> usize {
 impl Guard {
     /// Decides which replicas must return. Call it before the agents are reactivated. `state`
     /// should include the ended tasks and executors that the agents report.
-    pub fn expect_returns(&mut self, reading: &Reading<'_>, state: &GetState) {
-        let scene = self.observe(reading);
+    pub fn expect_returns(&mut self, reading: &ClusterReading<'_>, state: &GetState) {
+        let indexed = self.observe(reading);
         let selected = self.settings.selected.iter();
         let launches: HashMap<_, _> = selected
-            .map(|agent| (agent.as_str(), last_launch(&scene, agent)))
+            .map(|agent| (agent.as_str(), last_launch(&indexed, agent)))
             .collect();
         let was_stopped = |task: &Task<'_>| {
             let launch = launches.get(&*task.agent_id);
             was_drained(task) && launch.is_some_and(|launch| task.updated >= *launch)
         };
 
-        let listing = Listing::new(&scene, state);
-        let room = self.room(&scene, state);
+        let listing = Listing::new(&indexed, state);
+        let room = self.room(&indexed, state);
         let mut returns = BTreeMap::new();
-        for (key, group) in scene.groups.iter().filter(|(_, group)| group.is_listed) {
+        for (key, group) in indexed.groups.iter().filter(|(_, group)| group.is_listed) {
             let mut stopped = group.tasks.clone();
             stopped.retain(|task| {
                 if !was_stopped(task) {
@@ -117,11 +117,11 @@ impl Guard {
     }
 
     /// The selected agents that are not active, and the replicas that are not stable on them yet.
-    pub fn not_returned(&mut self, reading: &Reading<'_>) -> Vec<Obstacle> {
-        let scene = self.observe(reading);
+    pub fn not_returned(&mut self, reading: &ClusterReading<'_>) -> Vec<DrainObstacle> {
+        let indexed = self.observe(reading);
         let mut obstacles = Vec::new();
         for id in &self.settings.selected {
-            let agent = scene.index.agents.get(id.as_str());
+            let agent = indexed.index.agents.get(id.as_str());
             if agent.is_none_or(|agent| !agent.active) {
                 let name = agent.map_or(id.as_str(), |agent| &agent.hostname);
                 obstacles
@@ -132,9 +132,9 @@ impl Guard {
         // A new leader may not know the service yet, which does not bring its replica back.
         let forgotten = Group::default();
         for (key, awaited) in &self.returns {
-            let group = scene.groups.get(key).unwrap_or(&forgotten);
-            if !key.has_ended(&scene.index) {
-                obstacles.extend(self.missing_here(&scene, key, group, awaited));
+            let group = indexed.groups.get(key).unwrap_or(&forgotten);
+            if !key.has_ended(&indexed.index) {
+                obstacles.extend(self.missing_here(&indexed, key, group, awaited));
             }
         }
         obstacles
@@ -142,11 +142,11 @@ impl Guard {
 
     fn missing_here<'a>(
         &self,
-        scene: &Scene<'a>,
+        indexed: &IndexedReading<'a>,
         key: &GroupKey,
         group: &Group<'a>,
         awaited: &Awaited,
-    ) -> Option<Obstacle> {
+    ) -> Option<DrainObstacle> {
         let is_here = |task: &Task<'_>| self.settings.selected.contains(&*task.agent_id);
         let mut here = Group {
             tasks: group.tasks.clone(),
@@ -165,18 +165,18 @@ impl Guard {
                 // The scheduler may have created a new volume on another agent.
                 let mut moved = group.live().filter(|task| task.started > awaited.since);
                 let is_replaced = moved.any(|task| !is_here(task))
-                    && !(group.unreplaced(&self.stable(scene, group)).into_iter())
+                    && !(group.unreplaced(&self.stable(indexed, group)).into_iter())
                         .any(|task| is_here(task) && task.updated >= awaited.since);
                 if is_replaced { 0 } else { awaited.replicas }
             }
         };
-        if self.stable(scene, &here).len() >= needed {
+        if self.stable(indexed, &here).len() >= needed {
             return None;
         }
 
-        let text = self.shortage_text(scene, key, &here, needed);
+        let text = self.shortage_text(indexed, key, &here, needed);
         let cause = format!("on the undrained agent, {text}");
-        Some(Obstacle::new(&scene.index, key, cause).with_remedy(EXAMINE))
+        Some(DrainObstacle::new(&indexed.index, key, cause).with_remedy(EXAMINE))
     }
 }
 

@@ -13,7 +13,7 @@
 use super::groups::{Group, GroupKey};
 use super::mobility::{Hindrance, Listing, Replica};
 use super::room::{Pin, Room};
-use super::{Guard, Obstacle, Scene};
+use super::{DrainObstacle, Guard, IndexedReading};
 use crate::{Condition, Task};
 
 const REACTIVATED: &str = "somebody else has reactivated the agent";
@@ -51,9 +51,9 @@ pub(super) struct Departure<'a> {
     pub(super) stranded: Option<(Replica<'a>, Pin)>,
 }
 
-pub(super) type Verdict<'a> = Result<Departure<'a>, Obstacle>;
+pub(super) type Verdict<'a> = Result<Departure<'a>, DrainObstacle>;
 
-impl<'a> Scene<'a> {
+impl<'a> IndexedReading<'a> {
     pub(super) fn declared(&'a self) -> impl Iterator<Item = Service<'a>> {
         self.groups.iter().filter_map(|(key, group)| {
             let wanted = group.wanted?;
@@ -73,14 +73,14 @@ impl Guard {
     /// Judges the services on the selected agents, and takes the room for the replicas that move.
     pub(super) fn judge<'a>(
         &self,
-        scene: &'a Scene<'a>,
+        indexed: &'a IndexedReading<'a>,
         listing: &Listing<'a>,
         room: &mut Room<'_>,
     ) -> Vec<(Service<'a>, Verdict<'a>)> {
         let mut verdicts = Vec::new();
         let mut undecided = Vec::new();
-        for service in scene.declared() {
-            match self.place_all_but_last(scene, service, listing, room) {
+        for service in indexed.declared() {
+            match self.place_all_but_last(indexed, service, listing, room) {
                 Ok(replicas) => undecided.push((service, replicas)),
                 Err(obstacle) => verdicts.push((service, Err(obstacle))),
             }
@@ -93,8 +93,8 @@ impl Guard {
                 continue;
             };
             let verdict = self
-                .place_last(scene, service, others, last, room)
-                .and_then(|departure| self.check_first_stop(scene, service, departure));
+                .place_last(indexed, service, others, last, room)
+                .and_then(|departure| self.check_first_stop(indexed, service, departure));
             verdicts.push((service, verdict));
         }
 
@@ -105,21 +105,21 @@ impl Guard {
     /// Returns all of the service's replicas on the selected agents, in the order of leaving.
     fn place_all_but_last<'a>(
         &self,
-        scene: &Scene<'_>,
+        indexed: &IndexedReading<'_>,
         service: Service<'a>,
         listing: &Listing<'a>,
         room: &mut Room<'_>,
-    ) -> Result<Vec<Replica<'a>>, Obstacle> {
+    ) -> Result<Vec<Replica<'a>>, DrainObstacle> {
         let mut replicas = Vec::new();
-        for task in scene.remaining_on(service.group, &self.settings.selected) {
+        for task in indexed.remaining_on(service.group, &self.settings.selected) {
             // It has ended since it was observed.
             let replica = listing.replica(task);
-            replicas.push(replica.ok_or_else(|| self.shortage(scene, service))?);
+            replicas.push(replica.ok_or_else(|| self.shortage(indexed, service))?);
         }
         replicas.sort_by_key(|one| {
             (
                 one.demand.has_volume,
-                !scene.is_sick(one.task),
+                !indexed.is_sick(one.task),
                 &one.task.id,
             )
         });
@@ -127,25 +127,25 @@ impl Guard {
             return Ok(replicas);
         };
 
-        if self.is_short(scene, service) && !is_broken_single(scene, service, &replicas) {
-            return Err(self.shortage(scene, service));
+        if self.is_short(indexed, service) && !is_broken_single(indexed, service, &replicas) {
+            return Err(self.shortage(indexed, service));
         }
-        if let Some(cause) = interference(scene, service, &replicas) {
-            return Err(Obstacle::new(&scene.index, service.key, cause));
+        if let Some(cause) = interference(indexed, service, &replicas) {
+            return Err(DrainObstacle::new(&indexed.index, service.key, cause));
         }
         if others.iter().any(|one| one.demand.has_volume) {
-            let obstacle = Obstacle::new(&scene.index, service.key, SEVERAL_VOLUMES);
+            let obstacle = DrainObstacle::new(&indexed.index, service.key, SEVERAL_VOLUMES);
             return Err(obstacle.with_remedy(ONE_VOLUME_AT_A_TIME));
         }
         if !room.take(others.iter().map(|one| &one.demand)) {
-            return Err(no_room(scene, service.key));
+            return Err(no_room(indexed, service.key));
         }
         Ok(replicas)
     }
 
     fn place_last<'a>(
         &self,
-        scene: &Scene<'_>,
+        indexed: &IndexedReading<'_>,
         service: Service<'_>,
         mut moving: Vec<Replica<'a>>,
         last: Replica<'a>,
@@ -168,17 +168,17 @@ impl Guard {
                     hindrance = Some(Hindrance::NoRoom);
                     moving.push(last);
                 }
-                Some(_) => return Err(no_room(scene, service.key)),
+                Some(_) => return Err(no_room(indexed, service.key)),
                 None => {
                     let cause = format!("{} until a job ends", Hindrance::NoRoom);
-                    let obstacle = Obstacle::new(&scene.index, service.key, cause);
+                    let obstacle = DrainObstacle::new(&indexed.index, service.key, cause);
                     return Err(obstacle.with_remedy(AWAIT_JOB));
                 }
             }
         }
 
         Ok(Departure {
-            hindrance: hindrance.or_else(|| self.hindrance(scene, service, &moving)),
+            hindrance: hindrance.or_else(|| self.hindrance(indexed, service, &moving)),
             moving,
             stranded,
         })
@@ -187,20 +187,20 @@ impl Guard {
     /// Sick replicas count towards the declared number only if they stop before the healthy ones.
     fn check_first_stop<'a>(
         &self,
-        scene: &Scene<'_>,
+        indexed: &IndexedReading<'_>,
         service: Service<'_>,
         departure: Departure<'a>,
     ) -> Verdict<'a> {
         let stranded = departure.stranded.iter().map(|(one, _)| one);
         let mut is_healthy =
-            (departure.moving.iter().chain(stranded)).map(|one| scene.index.is_healthy(one.task));
+            (departure.moving.iter().chain(stranded)).map(|one| indexed.index.is_healthy(one.task));
         let stops_healthy = match departure.hindrance {
             Some(_) => is_healthy.any(|is_healthy| is_healthy),
             None => is_healthy.next() == Some(true),
         };
 
-        if stops_healthy && self.stable(scene, service.group).len() < service.wanted {
-            return Err(self.shortage(scene, service));
+        if stops_healthy && self.stable(indexed, service.group).len() < service.wanted {
+            return Err(self.shortage(indexed, service));
         }
         Ok(departure)
     }
@@ -208,7 +208,7 @@ impl Guard {
     /// Why these replicas cannot be killed one at a time.
     fn hindrance(
         &self,
-        scene: &Scene<'_>,
+        indexed: &IndexedReading<'_>,
         service: Service<'_>,
         moving: &[Replica<'_>],
     ) -> Option<Hindrance> {
@@ -221,46 +221,61 @@ impl Guard {
         }
 
         let own = moving.iter().find_map(|one| one.hindrance);
-        own.or(is_broken_single(scene, service, moving).then_some(Hindrance::Unhealthy))
+        own.or(is_broken_single(indexed, service, moving).then_some(Hindrance::Unhealthy))
     }
 
     /// These have yet to leave, so they are no missing replacements.
-    pub(super) fn sick_on_selected(&self, scene: &Scene<'_>, group: &Group<'_>) -> usize {
+    pub(super) fn sick_on_selected(
+        &self,
+        indexed: &IndexedReading<'_>,
+        group: &Group<'_>,
+    ) -> usize {
         let replicas = group.live_on(&self.settings.selected);
-        replicas.iter().filter(|task| scene.is_sick(task)).count()
+        replicas.iter().filter(|task| indexed.is_sick(task)).count()
     }
 
-    pub(super) fn is_short(&self, scene: &Scene<'_>, service: Service<'_>) -> bool {
-        let sick = self.sick_on_selected(scene, service.group);
-        self.stable(scene, service.group).len() + sick < service.wanted
+    pub(super) fn is_short(&self, indexed: &IndexedReading<'_>, service: Service<'_>) -> bool {
+        let sick = self.sick_on_selected(indexed, service.group);
+        self.stable(indexed, service.group).len() + sick < service.wanted
     }
 
-    pub(super) fn shortage(&self, scene: &Scene<'_>, service: Service<'_>) -> Obstacle {
-        self.describe_shortage(scene, service.key, service.group, service.wanted)
+    pub(super) fn shortage(
+        &self,
+        indexed: &IndexedReading<'_>,
+        service: Service<'_>,
+    ) -> DrainObstacle {
+        self.describe_shortage(indexed, service.key, service.group, service.wanted)
     }
 }
 
-pub(super) fn no_room(scene: &Scene<'_>, key: &GroupKey) -> Obstacle {
-    Obstacle::new(&scene.index, key, Hindrance::NoRoom).with_remedy(MAKE_ROOM)
+pub(super) fn no_room(indexed: &IndexedReading<'_>, key: &GroupKey) -> DrainObstacle {
+    DrainObstacle::new(&indexed.index, key, Hindrance::NoRoom).with_remedy(MAKE_ROOM)
 }
 
 /// The broken only replica of one service must not keep a faulty agent from being drained.
-fn is_broken_single(scene: &Scene<'_>, service: Service<'_>, replicas: &[Replica<'_>]) -> bool {
-    service.is_single() && replicas.iter().any(|one| !scene.index.is_healthy(one.task))
+fn is_broken_single(
+    indexed: &IndexedReading<'_>,
+    service: Service<'_>,
+    replicas: &[Replica<'_>],
+) -> bool {
+    service.is_single()
+        && replicas
+            .iter()
+            .any(|one| !indexed.index.is_healthy(one.task))
 }
 
 /// What somebody else has done that makes it unsafe to stop a replica.
 fn interference(
-    scene: &Scene<'_>,
+    indexed: &IndexedReading<'_>,
     service: Service<'_>,
     replicas: &[Replica<'_>],
 ) -> Option<&'static str> {
     if replicas
         .iter()
-        .any(|one| scene.is_on_active_agent(one.task))
+        .any(|one| indexed.is_on_active_agent(one.task))
     {
         return Some(REACTIVATED);
     }
-    let is_claimed = !service.group.live_on(&scene.reading.claimed).is_empty();
+    let is_claimed = !service.group.live_on(&indexed.reading.claimed).is_empty();
     is_claimed.then_some(OTHER_DRAIN)
 }

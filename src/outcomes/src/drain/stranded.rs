@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::room::Pin;
 use super::rule::Service;
-use super::{Guard, Scene};
+use super::{Guard, IndexedReading};
 
 /// A service that lacks a replica until its agent is back. It prints as a sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,9 +18,9 @@ pub struct Stranded {
 }
 
 impl Stranded {
-    pub(super) fn new(scene: &Scene<'_>, service: Service<'_>, pin: Pin) -> Self {
+    pub(super) fn new(indexed: &IndexedReading<'_>, service: Service<'_>, pin: Pin) -> Self {
         Self {
-            service: service.key.describe(&scene.index),
+            service: service.key.describe(&indexed.index),
             id: service.key.id(),
             is_down: service.is_single(),
             pin,
@@ -64,9 +64,9 @@ impl Guard {
     }
 
     /// Room can appear after all, and a scheduler can create a new volume.
-    pub(super) fn forget_replaced_stranded(&mut self, scene: &Scene<'_>) {
-        for service in scene.declared() {
-            if self.stranded.contains_key(service.key) && !self.is_short(scene, service) {
+    pub(super) fn forget_replaced_stranded(&mut self, indexed: &IndexedReading<'_>) {
+        for service in indexed.declared() {
+            if self.stranded.contains_key(service.key) && !self.is_short(indexed, service) {
                 self.stranded.remove(service.key);
             }
         }

@@ -2,16 +2,16 @@
 //! work, and because the update kills replicas too.
 
 use super::rule::{Service, Verdict};
-use super::{Guard, Obstacle, Reading, Scene};
+use super::{ClusterReading, DrainObstacle, Guard, IndexedReading};
 use crate::{Update, UpdateState, update};
 
-impl Scene<'_> {
+impl IndexedReading<'_> {
     /// The update that must end before `verdict` is carried out.
     pub(super) fn awaited_update(
         &self,
         service: Service<'_>,
         verdict: &Verdict<'_>,
-    ) -> Option<Obstacle> {
+    ) -> Option<DrainObstacle> {
         let update = self.update_of(service)?;
 
         // An update without a spare agent stalls until this agent is back, so awaiting it would
@@ -33,7 +33,7 @@ impl Scene<'_> {
         )
     }
 
-    fn update_obstacle(&self, service: Service<'_>, update: &Update) -> Obstacle {
+    fn update_obstacle(&self, service: Service<'_>, update: &Update) -> DrainObstacle {
         let framework = self.index.frameworks.get(update.framework_id.as_str());
         let runner = framework.and_then(|framework| framework.runner.as_ref());
         let remedy = match (update.state, runner) {
@@ -43,18 +43,18 @@ impl Scene<'_> {
             (UpdateState::Failed, Some(runner)) => format!(". Roll it back: {}", runner.rollback()),
             (UpdateState::Failed, None) => ". Roll it back".to_owned(),
         };
-        Obstacle::new(&self.index, service.key, format!("{update}{remedy}"))
+        DrainObstacle::new(&self.index, service.key, format!("{update}{remedy}"))
     }
 }
 
 impl Guard {
     /// The updates that should end before the selected agents are deactivated, because they may
     /// need the room of those agents.
-    pub fn unfinished_updates(&mut self, reading: &Reading<'_>) -> Vec<Obstacle> {
-        let scene = self.observe(reading);
+    pub fn unfinished_updates(&mut self, reading: &ClusterReading<'_>) -> Vec<DrainObstacle> {
+        let indexed = self.observe(reading);
         let mut obstacles = Vec::new();
-        for service in scene.declared() {
-            let Some(update) = scene.update_of(service) else {
+        for service in indexed.declared() {
+            let Some(update) = indexed.update_of(service) else {
                 continue;
             };
 
@@ -64,9 +64,9 @@ impl Guard {
             if tasks.any(|task| {
                 (task.is_live() || !update.is_stuck())
                     && self.settings.selected.contains(&*task.agent_id)
-                    && scene.is_on_active_agent(task)
+                    && indexed.is_on_active_agent(task)
             }) {
-                obstacles.push(scene.update_obstacle(service, &update));
+                obstacles.push(indexed.update_obstacle(service, &update));
             }
         }
         obstacles

@@ -1,6 +1,6 @@
 //! Drives a drain's guard in the order of `drain::rolling`, and repeats the command when it stops.
 
-use outcomes::drain::{AgentIds, Guard, Obstacle, Pin, Settings, Step};
+use outcomes::drain::{AgentIds, DrainObstacle, Guard, Pin, Settings, Step};
 use proto::mesos::v1::master::response::GetState;
 
 use super::cluster::{AgentState, Cluster};
@@ -25,7 +25,7 @@ enum Stage {
 pub struct Operator {
     /// The number of agents to drain, from the first.
     pub selected: usize,
-    pub obstacles: Vec<Obstacle>,
+    pub obstacles: Vec<DrainObstacle>,
     pub moves: u64,
     pub group_moves: u64,
     /// What held the replicas that the drain has stranded.
@@ -97,7 +97,8 @@ impl Operator {
         for team in teams.iter().filter(|team| team.was_updated) {
             let framework = views::framework_id(Some(team.number));
             let sidecar = format!("{}@{framework}", views::SIDECAR);
-            let is_for_sidecar = |obstacle: &Obstacle| obstacle.ignore.as_ref() == Some(&sidecar);
+            let is_for_sidecar =
+                |obstacle: &DrainObstacle| obstacle.ignore.as_ref() == Some(&sidecar);
 
             if !self.obstacles.is_empty() && self.obstacles.iter().all(is_for_sidecar) {
                 cluster.log(&format!("the operator ignores {sidecar}"));

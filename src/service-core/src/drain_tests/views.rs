@@ -1,6 +1,6 @@
 //! What the master shows of the model: offers and lists for schedulers, and its state for a drain.
 
-use outcomes::drain::Reading;
+use outcomes::drain::ClusterReading;
 use proto::mesos::task_status::Reason;
 use proto::mesos::v1::master::response::{GetState, get_agents, get_executors};
 use proto::mesos::v1::{AgentId, Attribute, Offer, OfferId, Resource, value};
@@ -97,10 +97,10 @@ fn listed_agent(cluster: &Cluster, number: usize) -> Value {
     })
 }
 
-pub fn reading<'a>(cluster: &'a Cluster, teams: &[Team], start: u64) -> Reading<'a> {
-    let mut reading = Reading {
+pub fn reading<'a>(cluster: &'a Cluster, teams: &[Team], start: u64) -> ClusterReading<'a> {
+    let mut reading = ClusterReading {
         elapsed: (cluster.now - start) as f64,
-        ..Reading::default()
+        ..ClusterReading::default()
     };
     reading.now.time = cluster.now as f64;
     reading.now.frameworks = teams.iter().map(Team::framework).collect();

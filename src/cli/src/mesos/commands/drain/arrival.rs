@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use client::Server;
 use libprocess::http::{HeaderMap, StatusCode};
-use outcomes::drain::Obstacle;
+use outcomes::drain::DrainObstacle;
 use outcomes::runbooks;
 use tokio::time::{sleep, timeout};
 
@@ -40,14 +40,14 @@ pub const NEW_ID: &str = "Frameworks find persistent volumes by the agent's ID: 
 enum Progress {
     /// As the leader now lists it.
     Back(Box<Agent>),
-    Blocked(Obstacle),
+    Blocked(DrainObstacle),
 }
 
 fn blocked(agent: &Agent, cause: &str) -> Progress {
     let name = name_or(&agent.hostname, &agent.id);
-    Progress::Blocked(Obstacle {
+    Progress::Blocked(DrainObstacle {
         remedy: Some(START_AGENT),
-        ..Obstacle::from(format!("agent {name}: {cause}"))
+        ..DrainObstacle::from(format!("agent {name}: {cause}"))
     })
 }
 

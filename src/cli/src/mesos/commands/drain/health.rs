@@ -6,7 +6,8 @@ use std::time::Duration;
 use client::{KillTask, Observed};
 use libprocess::http::StatusCode;
 use outcomes::drain::{
-    AgentIds, Guard, Move, Obstacle, Reading, Settings, Step, Stranded, frameworks_to_move,
+    AgentIds, ClusterReading, DrainObstacle, Guard, Move, Settings, Step, Stranded,
+    frameworks_to_move,
 };
 use proto::mesos::v1::master::response::GetState;
 use tokio::time::{Instant, sleep, timeout};
@@ -48,7 +49,7 @@ enum Awaited<'a> {
 type Due = Box<(Move, Observed)>;
 
 enum Progress {
-    Blocked(Vec<Obstacle>),
+    Blocked(Vec<DrainObstacle>),
     Done(Option<Due>),
 }
 
@@ -315,7 +316,7 @@ impl Health {
         };
         if !gaps.is_empty() {
             return Ok(Progress::Blocked(
-                gaps.into_iter().map(Obstacle::from).collect(),
+                gaps.into_iter().map(DrainObstacle::from).collect(),
             ));
         }
 
@@ -362,7 +363,7 @@ impl Health {
 async fn state_for(
     guard: &mut Guard,
     cluster: &Cluster,
-    reading: &Reading<'_>,
+    reading: &ClusterReading<'_>,
     next: &AgentIds,
 ) -> Result<GetState, Failure> {
     if guard.needs_state(reading, next) {

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use client::{Observed, Read, Server};
 use outcomes::Question;
-use outcomes::drain::{AgentIds, Reading};
+use outcomes::drain::{AgentIds, ClusterReading};
 use proto::mesos::v1;
 use proto::mesos::v1::master::response::{GetState, get_executors};
 use tokio::time::Instant;
@@ -80,7 +80,7 @@ impl Observer {
         Ok(observed)
     }
 
-    pub fn reading<'a>(&self, observed: &'a Observed) -> Reading<'a> {
+    pub fn reading<'a>(&self, observed: &'a Observed) -> ClusterReading<'a> {
         let mut now = observed.observation();
         for (task, listed) in now.tasks.iter_mut().zip(&observed.state.tasks) {
             // A scheduler may launch the replacement as soon as the old replica begins to stop.
@@ -92,7 +92,7 @@ impl Observer {
                 task.updated = time;
             }
         }
-        Reading {
+        ClusterReading {
             now,
             elapsed: self.start.elapsed().as_secs_f64(),
             draining: &ids_where(&observed.state, has_begun) | &self.removed,
@@ -174,7 +174,7 @@ pub async fn add_agents_history(
 }
 
 /// Why tasks may be missing from a reading.
-pub fn gaps(observed: &Observed, reading: &Reading<'_>) -> Vec<String> {
+pub fn gaps(observed: &Observed, reading: &ClusterReading<'_>) -> Vec<String> {
     let agents = observed.state.agents.iter();
     let awaited = agents
         .filter(|agent| agent.state == AgentState::Recovering)
@@ -188,7 +188,7 @@ pub fn gaps(observed: &Observed, reading: &Reading<'_>) -> Vec<String> {
 }
 
 /// The gaps that come from ACLs.
-pub fn hidden_tasks(reading: &Reading<'_>) -> Vec<String> {
+pub fn hidden_tasks(reading: &ClusterReading<'_>) -> Vec<String> {
     let assessment = outcomes::assess(&reading.now);
     let hidden = assessment
         .blocking()

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use outcomes::drain::{AgentIds, NO_REPLACEMENT, Obstacle};
+use outcomes::drain::{AgentIds, DrainObstacle, NO_REPLACEMENT};
 use tokio::time::Instant;
 
 use super::warnings::shortened;
@@ -25,8 +25,8 @@ pub enum Waiter {
 
 /// The obstacles of one wait.
 pub struct Obstacles {
-    current: Vec<Obstacle>,
-    printed: Vec<Obstacle>,
+    current: Vec<DrainObstacle>,
+    printed: Vec<DrainObstacle>,
     quiet_until: Instant,
 }
 
@@ -40,7 +40,7 @@ impl Obstacles {
     }
 
     /// Prints the lines that have changed.
-    pub fn update(&mut self, lines: Vec<Obstacle>) {
+    pub fn update(&mut self, lines: Vec<DrainObstacle>) {
         self.current = lines;
         if Instant::now() < self.quiet_until {
             return;
@@ -105,7 +105,7 @@ impl Obstacles {
 }
 
 /// Names services by their IDs, because a name can also match another team's service.
-fn advice(repeat: &str, obstacles: &[Obstacle]) -> String {
+fn advice(repeat: &str, obstacles: &[DrainObstacle]) -> String {
     let mut options = Vec::new();
     for id in obstacles.iter().filter_map(|one| one.ignore.as_deref()) {
         // A separate word that starts with a hyphen would be read as another option.
@@ -132,9 +132,9 @@ mod tests {
     #[test]
     fn the_advice_can_be_pasted_into_a_shell() {
         let ids = ["web@f-1", "web@f-1", "Bob's $(job)@f-2", "-x@f-3"];
-        let obstacles = ids.map(|id| Obstacle {
+        let obstacles = ids.map(|id| DrainObstacle {
             ignore: Some(id.to_owned()),
-            ..Obstacle::from(String::new())
+            ..DrainObstacle::from(String::new())
         });
         let options = r#"add --ignore web@f-1 --ignore "Bob's "'$(job)@f-2' --ignore=-x@f-3"#;
         assert!(advice(REPEAT, &obstacles).ends_with(options));

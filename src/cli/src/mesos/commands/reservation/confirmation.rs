@@ -31,7 +31,7 @@ const OTHER_ENDS: [&str; 3] = ["dropped", "error", "failed"];
 const CHECK: &str = "The change may still be made. Check with 'mesos reservation list' later";
 
 /// What the leader shows at one moment.
-struct Reading {
+struct ReservationReading {
     agent: Agent,
     /// `None` if the metrics are hidden, or lack these counters.
     ends: Option<Ends>,
@@ -44,7 +44,7 @@ struct Ends {
     others: u64,
 }
 
-impl Reading {
+impl ReservationReading {
     fn has_reregistered_since(&self, earlier: &Self) -> bool {
         let times = |agent: &Agent| (agent.registered_time, agent.reregistered_time);
         times(&self.agent) != times(&earlier.agent)
@@ -66,7 +66,7 @@ pub struct Confirmation {
     cluster: Cluster,
     operation: Type,
     /// From before the operation ended.
-    before: Reading,
+    before: ReservationReading,
 }
 
 impl Confirmation {
@@ -182,7 +182,7 @@ impl Confirmation {
     /// An agent that lacks the change makes the master correct its list, which ends the wait.
     async fn ask_agent(
         &self,
-        now: Reading,
+        now: ReservationReading,
         is_done: impl Fn(&[Reserved]) -> bool,
     ) -> Option<Result<(), Failure>> {
         let server = self.cluster.agent(&now.agent).with_password_on_demand();
@@ -204,7 +204,11 @@ impl Confirmation {
 }
 
 /// `None` if the agent is unreachable or gone.
-async fn read(cluster: &Cluster, id: &str, operation: Type) -> Result<Option<Reading>, Failure> {
+async fn read(
+    cluster: &Cluster,
+    id: &str,
+    operation: Type,
+) -> Result<Option<ReservationReading>, Failure> {
     let mut agents = cluster.master.admitted_agents(Some(id)).await?;
     agents.retain(|agent| agent.id == id);
 
@@ -221,15 +225,15 @@ async fn read(cluster: &Cluster, id: &str, operation: Type) -> Result<Option<Rea
         finished,
         others: OTHER_ENDS.into_iter().filter_map(count).sum(),
     });
-    Ok(agents.pop().map(|agent| Reading { agent, ends }))
+    Ok(agents.pop().map(|agent| ReservationReading { agent, ends }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn reading(reregistered_time: f64, ends: Option<(u64, u64)>) -> Reading {
-        Reading {
+    fn reading(reregistered_time: f64, ends: Option<(u64, u64)>) -> ReservationReading {
+        ReservationReading {
             agent: Agent {
                 reregistered_time,
                 ..Agent::default()

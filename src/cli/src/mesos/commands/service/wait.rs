@@ -22,7 +22,7 @@ const STALLED_AFTER: Duration = Duration::from_secs(STALLED_SECONDS);
 
 /// One service at one moment.
 #[derive(Clone, Default)]
-struct Reading {
+struct ServiceReading {
     is_subscribed: bool,
     /// Also after the last old replica has gone.
     has_failed: bool,
@@ -52,7 +52,7 @@ struct Judge {
 }
 
 impl Judge {
-    fn judge(&mut self, now: Duration, reading: Reading) -> Verdict {
+    fn judge(&mut self, now: Duration, reading: ServiceReading) -> Verdict {
         let earlier = self.healthy.take();
 
         // A script starts the wait while `mesos run` restarts. Until the new process has
@@ -109,7 +109,7 @@ impl Judge {
     }
 }
 
-impl Reading {
+impl ServiceReading {
     /// `is_all_known` says that the leader knows the tasks of each agent that could have a replica.
     fn of(service: &outcomes::Service, now: &Observation<'_>, is_all_known: bool) -> Self {
         let framework = (now.frameworks.iter()).find(|one| one.id == service.framework_id);
@@ -245,7 +245,7 @@ fn find(
     state: &Snapshot,
     typed: &str,
     framework: Option<&str>,
-) -> Result<(Service, Reading), Failure> {
+) -> Result<(Service, ServiceReading), Failure> {
     let now = Observation {
         time,
         ..state.observation()
@@ -259,7 +259,7 @@ fn find(
 
     let services: Vec<_> = services.into_iter().map(Service::from).collect();
     let summary = &Prefix::Refuse.find(&services, typed)?.summary;
-    let reading = Reading::of(summary, &now, is_all_known(summary, state));
+    let reading = ServiceReading::of(summary, &now, is_all_known(summary, state));
     Ok((summary.clone().into(), reading))
 }
 
@@ -338,7 +338,7 @@ mod tests {
     use super::*;
 
     /// The verdict that ends a wait with one reading a second, and its second.
-    fn end(reading_at: impl Fn(u64) -> Reading) -> (Verdict, u64) {
+    fn end(reading_at: impl Fn(u64) -> ServiceReading) -> (Verdict, u64) {
         let mut judge = Judge::default();
         let mut verdicts = (0..1000).map(|second| {
             let verdict = judge.judge(Duration::from_secs(second), reading_at(second));
@@ -348,26 +348,26 @@ mod tests {
         last.expect("the wait does not end")
     }
 
-    fn healthy(replica: u64) -> Reading {
-        Reading {
+    fn healthy(replica: u64) -> ServiceReading {
+        ServiceReading {
             is_subscribed: true,
             complete_set: Some([replica.to_string()].into()),
-            ..Reading::default()
+            ..ServiceReading::default()
         }
     }
 
-    fn starting(recent_failures: u64) -> Reading {
-        Reading {
+    fn starting(recent_failures: u64) -> ServiceReading {
+        ServiceReading {
             is_subscribed: true,
             is_starting: true,
             recent_failures: recent_failures as usize,
-            ..Reading::default()
+            ..ServiceReading::default()
         }
     }
 
     #[test]
     fn a_long_update_or_start_ends_when_the_replicas_are_stable() {
-        let updating = Reading {
+        let updating = ServiceReading {
             update: Some(UpdateState::Updating),
             ..healthy(0)
         };
@@ -383,7 +383,7 @@ mod tests {
     #[test]
     fn nothing_counts_until_the_scheduler_has_subscribed() {
         for has_failed in [false, true] {
-            let ended = end(|second| Reading {
+            let ended = end(|second| ServiceReading {
                 is_subscribed: second >= 30,
                 has_failed: has_failed == (second < 30),
                 ..healthy(0)
@@ -395,7 +395,7 @@ mod tests {
             assert_eq!(ended, expected);
         }
 
-        assert_eq!(end(|_| Reading::default()), (Verdict::Stalled, 60));
+        assert_eq!(end(|_| ServiceReading::default()), (Verdict::Stalled, 60));
     }
 
     #[test]
@@ -403,7 +403,7 @@ mod tests {
         assert_eq!(end(|second| healthy(second / 5)), (Verdict::Stalled, 60));
         assert_eq!(end(|second| starting(second / 5)), (Verdict::Stalled, 64));
 
-        let stalled = Reading {
+        let stalled = ServiceReading {
             update: Some(UpdateState::Stalled),
             ..healthy(0)
         };
