@@ -34,6 +34,10 @@ def with_gpus(task: Json, count: int) -> Json:
     return task
 
 
+class NotRunning(AssertionError):
+    """A task has ended before it ran."""
+
+
 class GpuAgent:
     def __init__(self, agent: Any) -> None:
         self.agent = agent
@@ -42,20 +46,21 @@ class GpuAgent:
     def run(self, name: str, operation: Callable[[Json], Json]) -> None:
         self.batch.accept(lambda offer: [operation(offer)])
         (status,) = self.batch.wait([name], ["TASK_RUNNING", *ENDED])
-        assert status["state"] == "TASK_RUNNING", status
+        if status["state"] != "TASK_RUNNING":
+            raise NotRunning(f"{status['state']}: {status.get('message')}")
 
-    def start(self, name: str, gpus: int, **more: Any) -> None:
+    def start(self, name: str, gpus: int, command: Json | None = None, **more: Any) -> None:
         def launch(offer: Json) -> Json:
-            return {"type": "LAUNCH", "launch": {"task_infos": [with_gpus(command_task(name, offer, serve(name), **more), gpus)]}}
+            return {"type": "LAUNCH", "launch": {"task_infos": [with_gpus(command_task(name, offer, command or serve(name), **more), gpus)]}}
 
         self.run(name, launch)
 
-    def start_in_pod(self, name: str, gpus: int, **more: Any) -> None:
+    def start_in_pod(self, name: str, gpus: int, command: Json | None = None, **more: Any) -> None:
         """A task group of one task. All share one default executor."""
         executor = {"executor_id": {"value": "pod"}, "framework_id": {"value": self.batch.scheduler.framework_id}, "type": "DEFAULT"}
 
         def launch(offer: Json) -> Json:
-            group = {"tasks": [with_gpus(command_task(name, offer, serve(name), **more), gpus)]}
+            group = {"tasks": [with_gpus(command_task(name, offer, command or serve(name), **more), gpus)]}
             resources = messages.resources(0.1, 32, 32, role="dev")
             return {"type": "LAUNCH_GROUP", "launch_group": {"executor": executor | {"resources": resources}, "task_group": group}}
 
@@ -116,10 +121,10 @@ def kill_containers(root: str) -> None:
 
 
 @contextlib.contextmanager
-def gpu_agent(target: str, programs: pathlib.Path, **flags: Any) -> Iterator[GpuAgent]:
+def gpu_agent(target: str, programs: pathlib.Path, environment: dict[str, str] | None = None, **flags: Any) -> Iterator[GpuAgent]:
     # Executors take their interval for reconnecting from this timeout. A restarted agent gets a long one.
     usual: dict[str, Any] = {"isolation": ISOLATION, "resources": RESOURCES, "executor_reregistration_timeout": "200ms"}
-    with linux_agent({"PATH": f"{programs}:{os.environ['PATH']}"}, target, **usual | flags) as started:
+    with linux_agent({"PATH": f"{programs}:{os.environ['PATH']}"} | (environment or {}), target, **usual | flags) as started:
         node = GpuAgent(started.agent)
         try:
             yield node

@@ -53,7 +53,7 @@ def assert_has_driver(node, name, compat_first=False):
         f"{compat}:{driver}" if compat_first else f"{driver}:{compat}",
     ]
     libraries = [f"{library}.so.{version}" for library in ("libcuda", "libnvidia-ml") for version in ("1", VERSION)]
-    assert node.ask(name, "cd /usr/local/nvidia/lib64; for f in *; do test -s $f && echo $f; done").split() == libraries
+    assert node.ask(name, "cd /usr/local/nvidia/lib64; for f in *.so.*; do test -s $f && echo $f; done").split() == libraries
     assert "Read-only" in node.ask(name, "echo >/usr/local/nvidia/new")
 
 

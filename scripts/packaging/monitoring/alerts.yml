@@ -137,7 +137,7 @@ groups:
           summary: "The masters have the finding {{ $labels.finding }}. Run mesos doctor."
           runbook: docs/runbooks/README.md
       - alert: MesosMachinesInTrouble
-        expr: mesos_master_findings{finding=~"dead_agents|agent_id_changed|disk_filling|data_disk_failing|volumes_undeleted|volumes_unused|volumes_unwritable|docker_down|maintenance_due|credentials_without_secret"} > 0
+        expr: mesos_master_findings{finding=~"dead_agents|agent_id_changed|disk_filling|data_disk_failing|volumes_undeleted|volumes_unused|volumes_unwritable|docker_down|gpus_unusable|maintenance_due|credentials_without_secret"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:

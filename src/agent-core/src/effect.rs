@@ -216,6 +216,8 @@ pub struct TaskVolumes {
     pub declared: Vec<mesos::Volume>,
     /// The user of a task in a group, with `--switch_user`.
     pub user: Option<String>,
+    /// Whether it adds GPUs to the container of a custom executor.
+    pub adds_gpus: bool,
 }
 
 /// One thing to do.

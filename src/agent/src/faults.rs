@@ -5,9 +5,11 @@
 mod docker;
 mod former_id;
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use containerizer::docker::Settings;
+use containerizer::gpu::Gpus;
 use daemon::vitals::{Fault, Faults};
 use libprocess::metrics::Metrics;
 use libprocess::metrics::exposition::{Kind, Labels};
@@ -28,6 +30,7 @@ pub(crate) struct Monitor {
     disks: Health,
     docker: DockerMonitor,
     id: IdMonitor,
+    gpus: Option<Arc<Gpus>>,
 }
 
 impl Monitor {
@@ -37,12 +40,14 @@ impl Monitor {
         disks: Health,
         docker: Option<Settings>,
         predecessor: Option<Predecessor>,
+        gpus: Option<Arc<Gpus>>,
     ) -> Self {
         tokio::spawn(log_hangs(handle.clone(), disks.clone()));
         Self {
             disks,
             docker: DockerMonitor::start(handle, docker),
             id: IdMonitor::start(handle, predecessor),
+            gpus,
         }
     }
 
@@ -50,6 +55,7 @@ impl Monitor {
         Faults {
             docker: self.docker.outage(),
             former_id: self.id.former(),
+            gpus: self.gpus.iter().flat_map(|gpus| gpus.faults()).collect(),
             ..self.disks.faults(Instant::now())
         }
     }

@@ -16,6 +16,7 @@ mod command_modules;
 mod executor_socket;
 mod faults;
 pub mod flags;
+mod gpu_usage;
 pub mod hidden_data;
 pub mod hooks;
 pub mod http;

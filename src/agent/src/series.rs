@@ -14,6 +14,7 @@ use libprocess::metrics::exposition::{Exposition, Labels};
 use proto::mesos::ResourceStatistics;
 
 use crate::flags::AgentFlags;
+use crate::gpu_usage::GpuUsage;
 use crate::shell::{Handle, PROCESS_ID};
 use crate::views::live_executors;
 use crate::views::viewer::Viewer;
@@ -119,11 +120,14 @@ fn executors(all: &mut Exposition, snapshot: &Snapshot, containerizer: &Containe
         .collect();
     let statistics = containerizer.usage(live.iter().map(|executor| executor.container.as_str()));
     for (executor, used) in live.iter().zip(statistics) {
-        let labels = Labels::new([
+        let identity = [
             ("id", executor.id.as_str()),
             ("framework_id", executor.framework.as_str()),
             ("source", executor.info.source()),
-        ]);
+        ];
+        GpuUsage::of(containerizer, executor.container.as_str()).expose(all, identity);
+
+        let labels = Labels::new(identity);
         for (name, kind, value, help) in used.iter().flat_map(usage) {
             let about = || {
                 (

@@ -13,7 +13,6 @@ use container_core::{Owner, Runtime};
 use proto::mesos::Resource;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 
-use crate::host::gpu::image::ImageConfig;
 use crate::host::process::Handle;
 use crate::host::users::User;
 use crate::io::logger::Logging;
@@ -105,8 +104,8 @@ pub(crate) struct Launch {
     pub programs: Arc<[Program]>,
     /// What the isolators prepared.
     pub isolated: ContainerLaunchInfo,
-    /// What a Docker image says about GPUs.
-    pub image: ImageConfig,
+    /// A Docker image that gets the driver of its GPUs.
+    pub image: Option<docker::gpus::Examined>,
     /// The paths at which Docker makes anonymous volumes for the image.
     pub image_volumes: docker::image_volumes::Declared,
     /// Set between the fork and the release. Dropping it ends the first process.
@@ -124,7 +123,7 @@ impl Launch {
             resolved: None,
             programs: Arc::default(),
             isolated: ContainerLaunchInfo::default(),
-            image: ImageConfig::default(),
+            image: None,
             image_volumes: Default::default(),
             release: None,
             refusal: Refusal::default(),

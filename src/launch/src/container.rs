@@ -86,6 +86,7 @@ pub fn main(arguments: &[String]) -> i32 {
         "launch" => with_flags(LaunchFlags::defaults(), &rest, |flags| flags.help, launch::execute),
         "mount" => with_flags(MountFlags::defaults(), &rest, |flags| flags.help, older_agents::mount),
         "network-cni-setup" => with_flags(NetworkFlags::defaults(), &rest, |flags| flags.help, network::execute),
+        crate::gpu_usage::SUBCOMMAND => crate::gpu_usage::main(),
         _ => {
             errln!("Subcommand '{subcommand}' is not available\n{}", usage(program));
             1

@@ -35,6 +35,7 @@ pub mod entry;
 pub mod environment;
 pub mod fetcher;
 pub mod file_capabilities;
+pub mod gpu_usage;
 pub mod identity;
 pub mod log;
 pub mod logrotate;

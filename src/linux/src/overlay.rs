@@ -65,6 +65,12 @@ pub fn mount_layers(layers: &[PathBuf], upper: &Path, work: &Path, target: &Path
     Ok(mount(Some("overlay"), target, Some("overlay"), MsFlags::empty(), Some(options.as_str()))?)
 }
 
+/// Makes the files of `layer` appear among those of `target`. Nothing there can then be written.
+pub fn mount_read_only(layer: &Path, target: &Path) -> io::Result<()> {
+    let (kind, options) = (Some("overlay"), format!("lowerdir={}:{}", layer.display(), target.display()));
+    Ok(mount(kind, target, kind, MsFlags::MS_RDONLY, Some(options.as_str()))?)
+}
+
 /// Hides what lower layers have at `path`, where nothing must be.
 pub fn hide(path: &Path) -> io::Result<()> {
     Ok(mknod(path, SFlag::S_IFCHR, Mode::empty(), 0)?)

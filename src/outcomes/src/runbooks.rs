@@ -24,6 +24,7 @@ const RUNBOOKS: &[(&str, &str)] = &[
     ("frameworks_flapping", "scheduler-disconnected"),
     ("frameworks_removed", "scheduler-disconnected"),
     ("frameworks_starved", "nothing-starts"),
+    ("gpus_unusable", "launches-fail"),
     ("hosts_unmatched", "agent-unused"),
     ("kills_overdue", "kill-stuck"),
     ("launches_failing", "launches-fail"),

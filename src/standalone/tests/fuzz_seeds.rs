@@ -35,6 +35,7 @@ targets! {
     agent_messages "../../../compat-tests/fuzz/targets/agent_messages.rs"
     checkpoints "../../../compat-tests/fuzz/targets/checkpoints.rs"
     flag_values "../../../compat-tests/fuzz/targets/flag_values.rs"
+    gpu_images "../../../compat-tests/fuzz/targets/gpu_images.rs"
     guards "../../../compat-tests/fuzz/targets/guards.rs"
     http_parts "../../../compat-tests/fuzz/targets/http_parts.rs"
     json "../../../compat-tests/fuzz/targets/json.rs"

@@ -17,6 +17,7 @@ use proto::mesos::agent::response::get_containers::Container;
 use proto::mesos::{ContainerStatus, ResourceStatistics};
 
 use super::{Context, READONLY};
+use crate::gpu_usage::GpuUsage;
 use crate::views::{self, viewer::Viewer};
 
 /// Adds the endpoints.
@@ -44,6 +45,7 @@ struct Measured {
     executor: Arc<Executor>,
     status: Option<ContainerStatus>,
     statistics: Option<ResourceStatistics>,
+    gpus: GpuUsage,
 }
 
 /// Asks about all executors that have not ended and are shown to `viewer`. Blocks.
@@ -60,6 +62,7 @@ fn measure(snapshot: &Snapshot, viewer: Option<&Viewer>, containerizer: &Contain
         executor: executor.clone(),
         status: containerizer.status(executor.container.as_str()),
         statistics,
+        gpus: GpuUsage::of(containerizer, executor.container.as_str()),
     });
     found.collect()
 }
@@ -91,6 +94,7 @@ async fn containers(context: Arc<Context>, request: Request) -> Response {
             a.object(|o| {
                 o.field("container_id", container.executor.container.as_str());
                 identity(o, &container.executor);
+                container.gpus.write(o);
                 o.optional("statistics", container.statistics.as_ref().map(Sorted));
                 o.optional("status", container.status.as_ref().map(Sorted));
             });
@@ -113,6 +117,7 @@ async fn statistics(context: Arc<Context>, request: Request) -> Response {
             if let Some(statistics) = &container.statistics {
                 a.object(|o| {
                     identity(o, &container.executor);
+                    container.gpus.write(o);
                     o.field("statistics", &Sorted(statistics));
                 });
             }

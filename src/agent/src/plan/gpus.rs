@@ -69,7 +69,7 @@ pub(super) fn complete(
     match (&inventory, request.amount) {
         (Some(inventory), None) => {
             let discovered = Resources::parse_combined(
-                &format!("gpus:{}", inventory.minors.len()),
+                &format!("gpus:{}", inventory.cards.len()),
                 &flags.resources.default_role,
             );
             configured.extend(discovered.map_err(PlanError::flag)?.to_proto());

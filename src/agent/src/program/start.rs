@@ -148,6 +148,7 @@ async fn run_phases(
     let dropped_fields = daemon::DroppedFields::default();
     intake::forward(mailbox, handle.inputs().clone(), dropped_fields.clone());
 
+    let gpus = containerizer.gpus().cloned();
     let services = Services {
         flags,
         node: &node,
@@ -161,7 +162,7 @@ async fn run_phases(
         dropped_fields,
         hidden_data,
         strays: Arc::clone(&shell.strays),
-        faults: faults::Monitor::start(&handle, health, docker, predecessor),
+        faults: faults::Monitor::start(&handle, health, docker, predecessor, gpus),
         http_credentials,
     };
     services.start(modules, pulls, csi, files, socket)?;

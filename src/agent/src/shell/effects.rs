@@ -298,8 +298,8 @@ async fn refused_tasks(
     container: &ContainerId,
     tasks: Vec<TaskVolumes>,
 ) -> Vec<(TaskId, String)> {
-    let split = |TaskVolumes { task, volumes, executor_volumes, in_group, declared, user }| {
-        (task, containerizer::TaskRequest { volumes, executor_volumes, in_group, declared, user })
+    let split = |TaskVolumes { task, volumes, executor_volumes, in_group, declared, user, adds_gpus }| {
+        (task, containerizer::TaskRequest { volumes, executor_volumes, in_group, declared, user, adds_gpus })
     };
     let (ids, requests): (Vec<_>, Vec<_>) = tasks.into_iter().map(split).unzip();
 

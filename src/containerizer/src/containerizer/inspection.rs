@@ -17,6 +17,11 @@ use crate::isolator::{Isolators, Processes};
 use crate::{ContainerId, Containerizer, docker};
 
 impl Containerizer {
+    /// The GPUs that the agent manages.
+    pub fn gpus(&self) -> Option<&std::sync::Arc<crate::gpu::Gpus>> {
+        self.driver.steps.config.gpus.as_ref()
+    }
+
     fn isolators(&self) -> &Isolators {
         &self.driver.steps.isolators
     }

@@ -65,6 +65,17 @@ pub(super) async fn send(
     path: &str,
     body: &str,
 ) -> Result<(String, Vec<u8>), Unavailable> {
+    send_for(socket, method, path, body, 0).await
+}
+
+/// As [`send`], for a response with up to `more` further bytes.
+pub(super) async fn send_for(
+    socket: &str,
+    method: &str,
+    path: &str,
+    body: &str,
+    more: u64,
+) -> Result<(String, Vec<u8>), Unavailable> {
     let connected = UnixStream::connect(socket).await;
     let mut stream = connected.map_err(|error| Unavailable::Connect {
         socket: socket.to_owned(),
@@ -81,7 +92,10 @@ pub(super) async fn send(
     // Any response counts, even if the connection then breaks.
     let mut response = Vec::new();
     let _ = stream.write_all(request.as_bytes()).await;
-    let _ = stream.take(MAX_RESPONSE).read_to_end(&mut response).await;
+    let _ = stream
+        .take(MAX_RESPONSE + more)
+        .read_to_end(&mut response)
+        .await;
 
     if response.is_empty() {
         return Err(Unavailable::Closed);

@@ -6,6 +6,9 @@
 //! If Docker does not respond when the agent starts, a custom executor keeps access to GPUs that it
 //! releases, until the agent's next restart.
 
+mod driver;
+mod image_files;
+
 use std::collections::HashMap;
 
 use linux::cgroups::Devices;
@@ -13,12 +16,11 @@ use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{Parameter, Parameters, Resource};
 use stout::Duration;
 
-use super::{Facts, Settings, Target, cli, image};
+pub use self::driver::{Examined, examine};
+use super::{Facts, Settings, Target, cli};
 use crate::ContainerId;
 use crate::error::Error;
 use crate::host::gpu::allocator::Minors;
-use crate::host::gpu::image::{COMPATIBILITY_LINK, ImageConfig};
-use crate::host::gpu::volume::MOUNT_POINT;
 use crate::host::gpu::{self, Gpus, nodes};
 
 /// The flag of `mesos-docker-executor` that carries the parameters.
@@ -39,38 +41,14 @@ fn label() -> Parameter {
     parameter("label", format!("{}={}", LABEL.0, LABEL.1))
 }
 
-/// What [`allocate`] needs to know about an image. Looks into the image only for a container that gets the driver's files.
-pub async fn image_config(
-    target: &Target,
-    config: &ContainerConfig,
-    image: &super::user::Image,
-) -> ImageConfig {
-    let mut found = image.config.clone();
-    let has_gpus = gpu::count(&config.resources).is_ok_and(|count| count > 0);
-    if has_gpus && found.needs_driver() && !brings_driver(config) {
-        // Many images have no such link.
-        let archive = image
-            .read_file(&target.settings, &target.facts.name, COMPATIBILITY_LINK)
-            .await;
-        found.compatibility_library = archive.ok().as_deref().and_then(link_target);
-    }
-    found
-}
-
-/// The file name that the first entry of a tar archive links to.
-fn link_target(archive: &str) -> Option<String> {
-    const LINK_NAME: std::ops::Range<usize> = 157..257;
-    let path = archive.get(LINK_NAME)?.split('\0').next()?;
-    path.rsplit('/').next().map(str::to_owned)
-}
-
 /// Allocates a container's GPUs, and notes the parameters of `docker run` that pass them. Blocks.
 pub fn allocate(
     gpus: &Gpus,
-    Target { id, facts, .. }: &Target,
+    target: &Target,
     config: &ContainerConfig,
-    image: &ImageConfig,
+    image: Option<&Examined>,
 ) -> Result<(), String> {
+    let Target { id, facts, .. } = target;
     let count = gpu::count(&config.resources)?;
     if count == 0 {
         return Ok(());
@@ -84,62 +62,19 @@ pub fn allocate(
         minors
     };
     tracing::info!(container = %id, "Container {} holds the GPUs with the minor numbers {minors:?}", id);
+    let cards = gpus.cards(&minors);
+    gpus.check(id).map_err(|error| error.to_string())?;
+
     let devices = nodes::control()
         .map(str::to_owned)
         .chain(minors.into_iter().map(nodes::path));
     let mut parameters: Vec<Parameter> = devices.map(|path| parameter("device", path)).collect();
     parameters.push(label());
-    if image.needs_driver() && !brings_driver(config) {
-        parameters.push(parameter(
-            "volume",
-            format!("{}:{MOUNT_POINT}:ro", gpus.volume.path()?.display()),
-        ));
-        let paths = image
-            .search_paths(gpus.volume.version())
-            .into_iter()
-            .filter(|(name, _)| !sets_variable(config, name));
-        parameters.extend(paths.map(|(name, value)| parameter("env", format!("{name}={value}"))));
+    if let Some(image) = image {
+        parameters.extend(driver::parameters(gpus, target, config, image, &cards)?);
     }
     facts.added_parameters.get_or_init(|| parameters);
     Ok(())
-}
-
-fn own_parameters(config: &ContainerConfig) -> impl Iterator<Item = &Parameter> {
-    image::docker_info(config)
-        .into_iter()
-        .flat_map(|info| &info.parameters)
-}
-
-/// Whether the framework mounts the driver's files itself. Docker refuses two volumes at one path.
-fn brings_driver(config: &ContainerConfig) -> bool {
-    let of_task = config
-        .task_info
-        .as_ref()
-        .and_then(|task| task.container.as_ref());
-    let mut volumes = of_task
-        .into_iter()
-        .chain(&config.container_info)
-        .flat_map(|info| &info.volumes);
-    let is_mount_point = |path: &str| path.trim_end_matches('/') == MOUNT_POINT;
-    let mut mounts =
-        own_parameters(config).filter(|one| matches!(one.key.as_str(), "volume" | "mount"));
-    volumes.any(|volume| is_mount_point(&volume.container_path))
-        || mounts.any(|one| one.value.split([':', ',', '=']).any(is_mount_point))
-}
-
-fn sets_variable(config: &ContainerConfig, name: &str) -> bool {
-    let command = config
-        .task_info
-        .as_ref()
-        .and_then(|task| task.command.as_ref())
-        .unwrap_or(&config.command_info);
-    let mut variables = command
-        .environment
-        .iter()
-        .flat_map(|environment| &environment.variables);
-    variables.any(|variable| variable.name == name)
-        || own_parameters(config)
-            .any(|one| one.key == "env" && one.value.split('=').next() == Some(name))
 }
 
 /// The argument that hands `parameters` to `mesos-docker-executor`.

@@ -47,7 +47,7 @@ async fn resolve_in(container: &Unstarted, paths: &[PathBuf]) -> Result<Links, E
 }
 
 /// Where the last name of `path` leads. `None` if it does not exist.
-async fn follow(container: &Unstarted, path: &Path) -> Result<Option<PathBuf>, Error> {
+pub(super) async fn follow(container: &Unstarted, path: &Path) -> Result<Option<PathBuf>, Error> {
     let (response, _) = container.archive("HEAD", path).await?;
 
     // Podman describes a dangling link too, although its status is 404.

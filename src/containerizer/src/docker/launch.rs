@@ -70,10 +70,10 @@ pub async fn pull(agent: &Config, target: &Target, launch: &mut Launch) -> Resul
             pulled?
         }
     };
+    if let Some(gpus) = &agent.gpus {
+        launch.image = gpus::examine(gpus, target, config, &image).await?;
+    }
     if let (Ok(image), Some(info)) = (&image, image::docker_info(config)) {
-        if agent.gpus.is_some() {
-            launch.image = gpus::image_config(target, config, image).await;
-        }
         let sandbox = Path::new(&config.directory);
         if !is_restricted(target, config).await?
             && let Err(error) =
@@ -107,7 +107,7 @@ pub async fn prepare(
         settings
             .gpus
             .iter()
-            .try_for_each(|gpus| gpus::allocate(gpus, &target, &config, &image))?;
+            .try_for_each(|gpus| gpus::allocate(gpus, &target, &config, image.as_ref()))?;
         crate::isolators::host_paths::Creatable::new(&settings).mark_writable(&config);
         let mounted = volumes::mount(&settings, &target, &config, &of_tasks)?;
         Ok::<_, String>(mounted)

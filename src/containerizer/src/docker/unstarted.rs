@@ -65,9 +65,20 @@ impl Unstarted {
     /// The head of the daemon's response about `path`, and the start of its body. Docker's client
     /// would copy a whole directory.
     pub async fn archive(&self, method: &str, path: &Path) -> Result<(String, Vec<u8>), Error> {
+        self.archive_up_to(method, path, 0).await
+    }
+
+    /// As [`Unstarted::archive`], with at least the first `size` bytes of a file.
+    pub async fn archive_up_to(
+        &self,
+        method: &str,
+        path: &Path,
+        size: u64,
+    ) -> Result<(String, Vec<u8>), Error> {
         let query = libprocess::http::percent_encode(&path.to_string_lossy());
         let route = format!("/containers/{}/archive?path={query}", self.name);
-        let response = availability::send(&self.settings.docker.socket, method, &route, "");
+        let socket = &self.settings.docker.socket;
+        let response = availability::send_for(socket, method, &route, "", size);
         tokio::time::timeout(TIMEOUT, response)
             .await
             .map_err(|_| Error::timed_out("Docker does not respond"))?

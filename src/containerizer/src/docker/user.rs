@@ -29,7 +29,7 @@ pub struct Image {
 
 impl Image {
     /// A tar archive with one file or link of the image. `name` is a container name that Docker does not know yet.
-    pub async fn read_file(
+    async fn read_file(
         &self,
         settings: &Settings,
         name: &str,
@@ -94,7 +94,6 @@ impl Image {
             config: ImageConfig {
                 environment,
                 labelled,
-                compatibility_library: None,
             },
         })
     }

@@ -6,26 +6,40 @@
 //!
 //! A GPU is identified by the minor number of its device node, `/dev/nvidia<minor>`.
 //!
+//! For an image, `volume` copies the driver, `contents` reads the image, and `supply` decides what is mounted where.
+//!
 //! Upstream: `src/slave/containerizer/mesos/isolators/gpu`.
 
 pub(crate) mod allocator;
+pub(crate) mod compatibility;
+pub(crate) mod contents;
 pub(crate) mod image;
+pub(crate) mod loader_cache;
 pub(crate) mod nodes;
 mod nvml;
+mod sampler;
 mod selection;
+pub(crate) mod supply;
+pub(crate) mod task_mounts;
 pub(crate) mod volume;
 
-use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+pub use launch::gpu_usage::Usage;
 use proto::mesos::Resource;
 use resources::Resources;
 
-use self::allocator::Allocator;
+use self::allocator::{Allocator, Minors};
+pub use self::compatibility::Note;
+pub use self::loader_cache::LoaderCache;
 pub use self::nvml::driver;
-pub use self::selection::{Driver, Inventory, Request, SelectionError, select};
+use self::sampler::Samples;
+pub use self::selection::{Card, Driver, Inventory, Request, SelectionError, select};
 use self::volume::DriverVolume;
 pub use self::volume::libraries;
+use crate::ContainerId;
 
 /// The name of the isolator, which also enables GPUs in Docker containers.
 pub const ISOLATOR: &str = "gpu/nvidia";
@@ -33,26 +47,102 @@ pub const ISOLATOR: &str = "gpu/nvidia";
 /// The GPUs that an agent manages.
 #[derive(Debug)]
 pub struct Gpus {
+    /// By minor number.
+    cards: BTreeMap<u32, Card>,
     allocator: Mutex<Allocator>,
+    samples: Samples,
     pub(crate) volume: DriverVolume,
+    /// Whether `--executor_environment_variables` has `LD_LIBRARY_PATH`.
+    pub(crate) executors_have_library_path: bool,
+}
+
+/// CUDA finds no device on a card in MIG mode, unless it may open one of the card's instances.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "GPU {index} is in MIG mode, which is not supported. Switch that off with \
+     'nvidia-smi -i {index} -mig 0' and restart the agent, or leave the GPU out of \
+     --nvidia_gpu_devices"
+)]
+pub struct Partitioned {
+    index: u32,
 }
 
 impl Gpus {
     /// Changes nothing on the machine.
-    pub fn new(inventory: Inventory, runtime_dir: &Path) -> Gpus {
+    pub fn new(
+        inventory: Inventory,
+        runtime_dir: &Path,
+        executors_have_library_path: bool,
+    ) -> Gpus {
+        let Inventory {
+            driver_version,
+            library,
+            cards,
+        } = inventory;
+        let partitioned = cards.values().filter(|card| card.is_partitioned);
+        let unusable = partitioned.map(|card| card.minor).collect();
         Gpus {
-            volume: DriverVolume::new(runtime_dir, inventory.driver_version),
-            allocator: Mutex::new(Allocator::new(inventory.minors)),
+            volume: DriverVolume::new(runtime_dir, driver_version, library),
+            allocator: Mutex::new(Allocator::new(cards.keys().copied().collect(), unusable)),
+            samples: Samples::default(),
+            cards,
+            executors_have_library_path,
         }
     }
 
-    /// Creates missing control devices and copies the driver's files. Blocks.
-    pub(crate) fn set_up(&self) -> Result<(), String> {
+    /// Creates missing control devices, copies the driver's files, and starts to sample with
+    /// `helper`, which is `mesos-containerizer`. Blocks.
+    pub(crate) fn set_up(self: &Arc<Self>, helper: PathBuf) -> Result<(), String> {
         nodes::load_unified_memory()?;
-        if let Err(error) = self.volume.path() {
+        if let Err(error) = self.volume.files() {
             tracing::warn!("{error}. The next launch that needs the driver's files tries again");
         }
-        Ok(())
+        for fault in self.faults() {
+            tracing::warn!("{fault}");
+        }
+        sampler::start(Arc::downgrade(self), helper)
+            .map_err(|error| format!("Failed to start a thread: {}", stout::strerror(&error)))
+    }
+
+    /// Why tasks cannot use some or all of the offered GPUs. Never blocks.
+    pub fn faults(&self) -> Vec<String> {
+        self.faults_with(self.volume.lacks_cuda())
+    }
+
+    /// The [`Gpus::faults`] of an agent that would start now. Changes nothing, but blocks.
+    pub fn expected_faults(&self) -> Vec<String> {
+        self.faults_with(self.volume.would_lack_cuda())
+    }
+
+    fn faults_with(&self, lacks_cuda: bool) -> Vec<String> {
+        let partitioned = self.cards.values().filter_map(|card| usable(card).err());
+        let driver = (lacks_cuda && !self.cards.is_empty()).then(|| supply::NoCuda.to_string());
+        partitioned
+            .map(|one| one.to_string())
+            .chain(driver)
+            .collect()
+    }
+
+    /// The index and the recent use of each GPU that a top-level container holds. Never waits for
+    /// the driver.
+    pub fn usage(&self, container: &str) -> Vec<(u32, Usage)> {
+        let held = self.allocator().open_to(&ContainerId::parse(container));
+        let cards = self.cards(&held).into_iter();
+        cards
+            .map(|card| (card.index, self.samples.get(card.minor)))
+            .collect()
+    }
+
+    /// Whether a task can compute on each GPU that a container can open.
+    pub(crate) fn check(&self, id: &ContainerId) -> Result<(), Partitioned> {
+        let minors = self.allocator().open_to(id);
+        self.cards(&minors).iter().try_for_each(usable)
+    }
+
+    /// A container from before a restart can hold a GPU that is no longer offered.
+    pub(crate) fn cards(&self, minors: &Minors) -> Vec<Card> {
+        let cards = minors.iter().filter_map(|minor| self.cards.get(minor));
+        cards.copied().collect()
     }
 
     pub(crate) fn allocator(&self) -> MutexGuard<'_, Allocator> {
@@ -60,6 +150,13 @@ impl Gpus {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn usable(card: &Card) -> Result<(), Partitioned> {
+    if card.is_partitioned {
+        return Err(Partitioned { index: card.index });
+    }
+    Ok(())
 }
 
 /// The number of GPUs in `resources`. The error is upstream's text.

@@ -7,11 +7,12 @@
 mod access;
 mod device_state;
 mod injection;
+mod root;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
+use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 
 use self::access::DeviceAccess;
 use super::cgroups::shares_cgroups;
@@ -28,6 +29,7 @@ pub struct GpuNvidia {
     gpus: Arc<Gpus>,
     access: DeviceAccess,
     runtime_dir: PathBuf,
+    sandbox_directory: PathBuf,
 }
 
 /// Checks the devices that the isolator or the Docker containerizer needs for GPUs. Changes nothing.
@@ -41,10 +43,11 @@ pub fn check(config: &Config) -> Result<(), String> {
 
 /// Prepares the machine for GPUs, before any containerizer uses them. Blocks.
 pub fn set_up(config: &Config) -> Result<(), String> {
+    let helper = config.launcher_dir.join("mesos-containerizer");
     config
         .gpus
         .as_ref()
-        .map_or(Ok(()), |gpus| gpus.set_up())
+        .map_or(Ok(()), |gpus| gpus.set_up(helper))
         .map_err(failed)?;
     if config.gpus.is_some()
         && config.docker.is_some()
@@ -70,6 +73,7 @@ impl GpuNvidia {
             gpus: config.gpus.clone().ok_or("NVML is not available")?,
             access: DeviceAccess::new(&config.cgroups, &config.work_dir)?,
             runtime_dir: config.runtime_dir.clone(),
+            sandbox_directory: config.sandbox_directory.clone(),
         })
     }
 
@@ -138,15 +142,30 @@ impl Isolator for GpuNvidia {
         id: &ContainerId,
         config: &ContainerConfig,
     ) -> Result<ContainerLaunchInfo, Error> {
+        let count = gpu::count(&config.resources)?;
         if !shares_cgroups(id, config.container_info.as_ref()) {
-            self.resize(
-                &mut self.gpus.allocator(),
-                id,
-                gpu::count(&config.resources)?,
-            )?;
+            self.resize(&mut self.gpus.allocator(), id, count)?;
         }
-        let devices = paths::container(&self.runtime_dir, &id.to_string()).join(paths::DEVICES);
-        injection::launch_info(config, &devices, &self.gpus.volume)
+        // A check or a session has the files and variables of the container that it enters.
+        if config.container_class() == ContainerClass::Debug && config.rootfs.is_none() {
+            return Ok(ContainerLaunchInfo::default());
+        }
+        let cards = self.gpus.cards(&self.gpus.allocator().open_to(id));
+
+        // A pod's other tasks do not depend on the GPU that one task has added.
+        if count > 0 {
+            self.gpus.check(id).map_err(|error| error.to_string())?;
+        }
+
+        let directory = paths::container(&self.runtime_dir, &id.to_string());
+        let container = injection::Container {
+            config,
+            cards: &cards,
+            can_grow: id.parent.is_none() && config.task_info.is_none(),
+            devices: &directory.join(paths::DEVICES),
+            sandbox: &self.sandbox_directory,
+        };
+        injection::launch_info(&self.gpus, &container)
     }
 
     fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {

@@ -29,6 +29,8 @@ pub struct TaskRequest {
     pub declared: Vec<Volume>,
     /// The user of a task in a group, unless the agent switches to none.
     pub user: Option<String>,
+    /// Whether it adds GPUs to the container of a custom executor.
+    pub adds_gpus: bool,
 }
 
 /// `mesos run` promises its tasks their volumes on every agent.
@@ -90,6 +92,11 @@ fn admit_task(
     container: &Container,
     task: &TaskRequest,
 ) -> Result<Vec<String>, Error> {
+    if let Some(gpus) = agent.gpus.as_ref().filter(|_| task.adds_gpus) {
+        gpus.check(&container.id)
+            .map_err(|error| error.to_string())?;
+    }
+
     let placed = |volumes: &[Resource]| {
         let of_task = |volume| container.volumes.of_task(volume, task.in_group);
         Vec::from_iter(volumes.iter().filter_map(of_task))

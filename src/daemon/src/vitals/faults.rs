@@ -13,6 +13,8 @@ pub struct Faults {
     pub undeleted: Vec<Fault>,
     pub docker: Option<DockerOutage>,
     pub former_id: Option<FormerId>,
+    /// Why tasks cannot use offered GPUs, each with its remedy.
+    pub gpus: Vec<String>,
 }
 
 /// Something that keeps failing, or does not return.

@@ -1,5 +1,5 @@
-//! Findings about what agents have met in their own work: data disks, undeleted volumes, Docker and
-//! a lost ID. Errors and task IDs are only for a reader who `sees_all`.
+//! Findings about what agents have met in their own work: data disks, undeleted volumes, Docker,
+//! GPUs and a lost ID. Errors and task IDs are only for a reader who `sees_all`.
 
 use daemon::vitals::{DockerOutage, Fault};
 
@@ -12,6 +12,7 @@ pub(super) fn check(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool)
     data_disks(report, daemons, sees_all);
     undeleted_volumes(report, daemons, sees_all);
     docker(report, daemons, sees_all);
+    gpus(report, daemons);
     changed_ids(report, daemons, sees_all);
 }
 
@@ -103,6 +104,20 @@ fn docker(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
         evidence,
         "Start Docker and containerd on the agent's machine. Without live-restore, a restart of \
          Docker ends its containers.",
+    );
+}
+
+fn gpus(report: &mut Report, daemons: &[Daemon<'_>]) {
+    let evidence = daemons.iter().flat_map(|daemon| {
+        let faults = daemon.vitals.iter().flat_map(|vitals| &vitals.faults.gpus);
+        faults.map(|fault| daemon.evidence(fault))
+    });
+    report.add(
+        "gpus_unusable",
+        Warning,
+        "Agents offer GPUs that tasks cannot use.",
+        evidence,
+        "Repair each machine as its line says. The agent looks at its GPUs only when it starts.",
     );
 }
 

@@ -45,6 +45,9 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
             .iter()
             .for_each(|error| report.problem(error));
         mounts::check(&plan.containers, rollback_to, report);
+        let gpus = plan.containers.gpus.iter();
+        gpus.flat_map(|gpus| gpus.expected_faults())
+            .for_each(|fault| report.warn(fault));
     } else {
         report.not_checked("outside programs, mounts and volumes, because the flags have errors");
     }

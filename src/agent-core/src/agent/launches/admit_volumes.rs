@@ -1,5 +1,5 @@
-//! A queued task fails if its executor's container lacks a lasting volume that the task asks for.
-//! Its group ends with it, and the executor's other tasks go on.
+//! A queued task fails if its executor's container lacks a lasting volume that the task asks for,
+//! or has got a GPU for it that cannot work. Its group ends with it, and the executor's other tasks go on.
 //!
 //! The container's update leaves such a volume out, because an error there would destroy the
 //! executor. The containerizer also opens empty volumes to the users of a group, which can be slow,
@@ -36,6 +36,7 @@ fn volumes_of(executor: &Executor, task: &TaskInfo, in_group: bool) -> Option<Ta
         in_group,
         declared: Vec::new(),
         user: None,
+        adds_gpus: !in_group && task.resources.iter().any(|one| one.name == "gpus"),
     };
 
     let uses_executors = if in_group {
@@ -46,7 +47,7 @@ fn volumes_of(executor: &Executor, task: &TaskInfo, in_group: bool) -> Option<Ta
     } else {
         !asked.executor_volumes.is_empty() || !declared(executor.info.container.as_ref()).is_empty()
     };
-    (uses_executors || !asked.volumes.is_empty()).then_some(asked)
+    (uses_executors || asked.adds_gpus || !asked.volumes.is_empty()).then_some(asked)
 }
 
 fn volumes_to_check(executor: &Executor, delivery: &Delivery) -> Vec<TaskVolumes> {

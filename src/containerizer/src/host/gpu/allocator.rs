@@ -33,13 +33,16 @@ pub struct Shortage {
 #[derive(Debug)]
 pub struct Allocator {
     offered: Minors,
+    /// Those among them on which no task can compute.
+    unusable: Minors,
     holders: HashMap<ContainerId, Holder>,
 }
 
 impl Allocator {
-    pub fn new(offered: Minors) -> Allocator {
+    pub fn new(offered: Minors, unusable: Minors) -> Allocator {
         Allocator {
             offered,
+            unusable,
             holders: HashMap::new(),
         }
     }
@@ -47,6 +50,17 @@ impl Allocator {
     /// The GPUs of a container, if it is a holder.
     pub fn held(&self, id: &ContainerId) -> Option<&Minors> {
         self.holders.get(id).map(|holder| &holder.minors)
+    }
+
+    /// The GPUs that a container can open, which may be those of its ancestor.
+    pub fn open_to(&self, id: &ContainerId) -> Minors {
+        let held = self.held(id).or_else(|| self.held(self.source(id)?));
+        held.cloned().unwrap_or_default()
+    }
+
+    /// The GPUs that any container holds.
+    pub fn all_held(&self) -> Minors {
+        &self.taken(None, false) | &self.taken(None, true)
     }
 
     fn order(&self, id: &ContainerId) -> &[u32] {
@@ -84,8 +98,10 @@ impl Allocator {
         if count < held.len() {
             // The newest go first: the older tasks of a pod have never seen them.
             let in_use = self.taken(Some(id), false);
-            let newest = self.order(id).iter().rev().copied();
+            let mut newest = Vec::from_iter(self.order(id).iter().rev().copied());
+            newest.sort_by_key(|minor| !self.unusable.contains(minor));
             let released = newest
+                .into_iter()
                 .filter(|minor| !in_use.contains(minor))
                 .take(held.len() - count)
                 .collect();
@@ -105,14 +121,10 @@ impl Allocator {
         }
         // Orphans are being destroyed, so their GPUs are a last resort rather than a reason to fail a launch.
         let of_orphans = self.taken(source, true);
-        let candidates = free
-            .difference(&of_orphans)
-            .chain(free.intersection(&of_orphans));
-        Ok(held
-            .iter()
-            .chain(candidates.take(requested))
-            .copied()
-            .collect())
+        let mut candidates = Vec::from_iter(free);
+        candidates.sort_by_key(|minor| (self.unusable.contains(minor), of_orphans.contains(minor)));
+        candidates.truncate(requested);
+        Ok(held.into_iter().chain(candidates).collect())
     }
 
     /// Records what a container holds and wants.
@@ -173,7 +185,7 @@ mod tests {
     // upstream: NvidiaGpuTest.NVIDIA_GPU_Allocator
     #[test]
     fn a_gpu_has_one_holder_until_it_is_released() {
-        let gpus = &mut Allocator::new([0, 1, 4].into());
+        let gpus = &mut Allocator::new([0, 1, 4].into(), Minors::new());
         assert_eq!(resize(gpus, "a", 1), Ok(vec![0]));
         assert_eq!(resize(gpus, "b", 1), Ok(vec![1]));
         assert_eq!(resize(gpus, "a", 2), Ok(vec![0, 4]));
@@ -187,8 +199,16 @@ mod tests {
     }
 
     #[test]
+    fn an_unusable_gpu_is_taken_last_and_released_first() {
+        let gpus = &mut Allocator::new([0, 1, 4].into(), [0].into());
+        assert_eq!(resize(gpus, "other", 1), Ok(vec![1]));
+        assert_eq!(resize(gpus, "pod", 2), Ok(vec![0, 4]));
+        assert_eq!(resize(gpus, "pod", 1), Ok(vec![4]));
+    }
+
+    #[test]
     fn the_newest_gpu_is_released_first() {
-        let gpus = &mut Allocator::new([0, 1].into());
+        let gpus = &mut Allocator::new([0, 1].into(), Minors::new());
         assert_eq!(resize(gpus, "other", 1), Ok(vec![0]));
         assert_eq!(resize(gpus, "pod", 1), Ok(vec![1]));
         gpus.release(&ContainerId::parse("other"));
@@ -198,7 +218,7 @@ mod tests {
 
     #[test]
     fn a_pod_keeps_the_gpus_of_its_running_tasks() {
-        let gpus = &mut Allocator::new([0, 1, 2].into());
+        let gpus = &mut Allocator::new([0, 1, 2].into(), Minors::new());
         assert_eq!(resize(gpus, "pod", 2), Ok(vec![0, 1]));
         assert_eq!(resize(gpus, "pod.a", 1), Ok(vec![0]));
         assert_eq!(resize(gpus, "pod.b", 1), Ok(vec![1]));
@@ -210,7 +230,7 @@ mod tests {
 
     #[test]
     fn the_gpu_of_an_orphan_is_taken_last() {
-        let gpus = &mut Allocator::new([0, 1].into());
+        let gpus = &mut Allocator::new([0, 1].into(), Minors::new());
         gpus.recover(&ContainerId::parse("orphan"), [0].into(), true);
         assert_eq!(resize(gpus, "a", 1), Ok(vec![1]));
         assert_eq!(resize(gpus, "b", 1), Ok(vec![0]));

@@ -1,6 +1,7 @@
 //! Decides from `--resources` and `--nvidia_gpu_devices` which GPUs an agent with `gpu/nvidia` offers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use super::nodes::MINORS;
 
@@ -9,8 +10,23 @@ use super::nodes::MINORS;
 pub struct Driver {
     /// For example `535.104.05`.
     pub version: String,
-    /// The minor number of each GPU by its index, or why that GPU does not respond.
-    pub minors: Vec<Result<u32, String>>,
+    /// The path by which the loader has found NVML.
+    pub library: Option<PathBuf>,
+    /// Each GPU by its index, or why that GPU does not respond.
+    pub cards: Vec<Result<Card, String>>,
+}
+
+/// One GPU.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Card {
+    /// Its number in `nvidia-smi`.
+    pub index: u32,
+    /// The minor number of its device node.
+    pub minor: u32,
+    /// NVML's number for its product line, if the driver knows it.
+    pub brand: Option<u32>,
+    /// Whether it is in MIG mode, where CUDA uses only its instances.
+    pub is_partitioned: bool,
 }
 
 /// What the agent's flags say.
@@ -34,8 +50,10 @@ impl Request<'_> {
 pub struct Inventory {
     /// The version of their driver.
     pub driver_version: String,
-    /// Their minor numbers.
-    pub minors: BTreeSet<u32>,
+    /// The path by which the loader has found NVML.
+    pub library: Option<PathBuf>,
+    /// By minor number.
+    pub cards: BTreeMap<u32, Card>,
 }
 
 /// Why the GPUs to offer cannot be determined.
@@ -96,10 +114,10 @@ fn indexes(request: Request<'_>, present: usize) -> Result<Vec<u32>, &'static st
 
 /// Applies the rules of 1.11.0: either both flags select the same number of GPUs, or all GPUs are offered.
 pub fn select(request: Request<'_>, driver: Driver) -> Result<Inventory, SelectionError> {
-    let present = driver.minors.len();
-    let minor = |index: u32| match driver.minors.get(index as usize) {
-        Some(Ok(minor)) if MINORS.contains(minor) => Ok(*minor),
-        Some(Ok(minor)) => Err(SelectionError::Unusable(
+    let present = driver.cards.len();
+    let card = |index: u32| match driver.cards.get(index as usize) {
+        Some(Ok(card)) if MINORS.contains(&card.minor) => Ok((card.minor, *card)),
+        Some(Ok(Card { minor, .. })) => Err(SelectionError::Unusable(
             index,
             format!("its minor number {minor} is not below {}", MINORS.end),
         )),
@@ -107,10 +125,11 @@ pub fn select(request: Request<'_>, driver: Driver) -> Result<Inventory, Selecti
         None => Err(SelectionError::NoSuchGpu { index, present }),
     };
     let indexes = indexes(request, present).map_err(SelectionError::Flags)?;
-    let minors = indexes.into_iter().map(minor).collect::<Result<_, _>>()?;
+    let cards = indexes.into_iter().map(card).collect::<Result<_, _>>()?;
     Ok(Inventory {
         driver_version: driver.version,
-        minors,
+        library: driver.library,
+        cards,
     })
 }
 
@@ -123,19 +142,24 @@ mod tests {
         indexes: Option<&[u32]>,
         minors: &[Option<u32>],
     ) -> Result<Vec<u32>, String> {
-        let minors = minors
+        let card = |minor| Card {
+            minor,
+            ..Card::default()
+        };
+        let cards = minors
             .iter()
-            .map(|minor| minor.ok_or_else(|| "lost".to_owned()))
+            .map(|minor| minor.map(card).ok_or_else(|| "lost".to_owned()))
             .collect();
         let inventory = select(
             Request { amount, indexes },
             Driver {
                 version: "1.0".to_owned(),
-                minors,
+                library: None,
+                cards,
             },
         );
         inventory
-            .map(|found| Vec::from_iter(found.minors))
+            .map(|found| Vec::from_iter(found.cards.into_keys()))
             .map_err(|error| error.to_string())
     }
 

@@ -3,19 +3,24 @@
 //! The copy is in `<runtime_dir>/isolators/gpu/nvidia_<version>`, as `bin`, `lib` (32-bit) and `lib64`. Running containers
 //! have it mounted, so files are only ever added.
 
+use std::collections::BTreeMap;
 use std::fs::{File, Permissions};
 use std::io::{self, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use nix::mount::{MsFlags, mount};
 use nix::sys::statvfs::{FsFlags, statvfs};
 
+use super::image::LIBRARY_PATH;
 use super::nodes::find_program;
 
 /// Where containers see the copy.
 pub const MOUNT_POINT: &str = "/usr/local/nvidia";
+
+/// The library without which no program can compute on a GPU.
+pub const CUDA: &str = "libcuda.so.1";
 
 const PROGRAMS: [&str; 5] = [
     "nvidia-cuda-mps-control",
@@ -27,43 +32,103 @@ const PROGRAMS: [&str; 5] = [
 /// Libraries that belong to the driver even if their file names lack its version.
 const LIBRARY_PREFIXES: [&str; 3] = ["libcuda.so", "libnvcuvid.so", "libnvidia-"];
 
+/// Programs open these libraries without a version, although only packages for developers have that name.
+const UNVERSIONED: [&str; 2] = ["libcuda.so", "libnvidia-opticalflow.so"];
+/// Libraries that do not depend on the kernel module, so that an image's own are as good.
+const INDEPENDENT_PREFIXES: [&str; 2] = ["libnvidia-container", "libnvidia-egl-"];
+
 /// The copy for one version of the driver.
 #[derive(Debug)]
 pub struct DriverVolume {
     directory: PathBuf,
     version: String,
-    complete: Mutex<bool>,
+    /// The path by which the loader has found NVML.
+    nvml: Option<PathBuf>,
+    copying: Mutex<()>,
+    files: OnceLock<DriverFiles>,
+}
+
+/// A finished copy.
+#[derive(Debug)]
+pub struct DriverFiles {
+    /// Where it is on the host.
+    pub directory: PathBuf,
+    /// The driver's version, such as `580.65.06`.
+    pub version: String,
+    /// The 64-bit libraries for computing and video, by the names that programs open.
+    pub libraries: BTreeMap<String, PathBuf>,
+    /// The programs, by name.
+    pub programs: BTreeMap<String, PathBuf>,
 }
 
 impl DriverVolume {
-    pub fn new(runtime_dir: &Path, version: String) -> DriverVolume {
+    pub fn new(runtime_dir: &Path, version: String, nvml: Option<PathBuf>) -> DriverVolume {
         let directory = runtime_dir.join(format!("isolators/gpu/nvidia_{version}"));
         DriverVolume {
             directory,
             version,
-            complete: Mutex::new(false),
+            nvml,
+            copying: Mutex::new(()),
+            files: OnceLock::new(),
         }
     }
 
-    /// The driver's version, such as `580.65.06`.
-    pub fn version(&self) -> &str {
-        &self.version
+    /// Whether the copy is finished, and has no [`CUDA`].
+    pub fn lacks_cuda(&self) -> bool {
+        let files = self.files.get();
+        files.is_some_and(|files| !files.libraries.contains_key(CUDA))
     }
 
-    /// The directory on the host. Makes the copy unless an earlier call did. Blocks.
-    pub fn path(&self) -> Result<&Path, String> {
-        let mut complete = self.complete.lock().unwrap_or_else(PoisonError::into_inner);
-        if !*complete {
-            self.fill().map_err(|error| {
-                format!(
-                    "Failed to copy the Nvidia driver's files to '{}': {}",
-                    self.directory.display(),
-                    stout::strerror(&error)
-                )
-            })?;
-            *complete = true;
+    /// Whether the host has no [`CUDA`] to copy. Blocks.
+    pub fn would_lack_cuda(&self) -> bool {
+        let candidates = self.candidates();
+        candidates.is_ok_and(|all| all.iter().all(|(name, _)| name != CUDA))
+    }
+
+    /// The driver's directory, if the agent has found it by its own `LD_LIBRARY_PATH`.
+    pub fn directory_in_variable(&self) -> Option<&Path> {
+        let (directory, variable) = (
+            self.nvml.as_ref()?.parent()?,
+            std::env::var_os(LIBRARY_PATH)?,
+        );
+        let mut searched = std::env::split_paths(&variable);
+        searched.any(|one| one == directory).then_some(directory)
+    }
+
+    /// Makes the copy unless an earlier call did. Blocks.
+    pub fn files(&self) -> Result<&DriverFiles, String> {
+        let _copying = self.copying.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(files) = self.files.get() {
+            return Ok(files);
         }
-        Ok(&self.directory)
+
+        let files = self.fill().and_then(|()| self.list()).map_err(|error| {
+            format!(
+                "Failed to copy the Nvidia driver's files to '{}': {}",
+                self.directory.display(),
+                stout::strerror(&error)
+            )
+        })?;
+        Ok(self.files.get_or_init(|| files))
+    }
+
+    fn list(&self) -> io::Result<DriverFiles> {
+        let mut libraries = entries(&self.directory.join("lib64"))?;
+        let links = libraries
+            .iter()
+            .filter(|(name, file)| !file.ends_with(name));
+        let linked: Vec<PathBuf> = links.map(|(_, file)| file.clone()).collect();
+        libraries.retain(|name, file| {
+            let has_other_name = file.ends_with(name) && linked.contains(file) && name != CUDA;
+            is_for_computing(name) && !has_other_name
+        });
+
+        Ok(DriverFiles {
+            directory: self.directory.clone(),
+            version: self.version.clone(),
+            libraries,
+            programs: entries(&self.directory.join("bin"))?,
+        })
     }
 
     fn fill(&self) -> io::Result<()> {
@@ -85,18 +150,51 @@ impl DriverVolume {
         for name in ["bin", "lib", "lib64"] {
             create_directory(&self.directory.join(name))?;
         }
+
+        let beside = self.nvml.as_deref().and_then(Path::parent);
         for name in PROGRAMS {
-            if let Some(program) = find_program(name) {
+            let of_driver = || Some(beside?.join("../bin").join(name)).filter(|one| one.is_file());
+            if let Some(program) = find_program(name).or_else(of_driver) {
                 copy(&program, &self.directory.join("bin").join(name))?;
             }
         }
-        for (name, path) in libraries(&loader_cache()?) {
-            // The cache can list files that were removed.
-            if let Ok(file) = path.canonicalize() {
-                self.add_library(name, &file)?;
+        for (name, file) in self.candidates()? {
+            self.add_library(&name, &file)?;
+        }
+
+        let lib64 = self.directory.join("lib64");
+        for name in UNVERSIONED {
+            if lib64.join(format!("{name}.1")).exists() {
+                link(&format!("{name}.1"), &lib64.join(name))?;
             }
         }
         Ok(())
+    }
+
+    /// The names and real paths of the host's libraries, in the order of the agent's loader.
+    fn candidates(&self) -> io::Result<Vec<(String, PathBuf)>> {
+        // The cache can list files that were removed.
+        let real = |(name, path): (&str, &Path)| Some((name.to_owned(), path.canonicalize().ok()?));
+        let cache = loader_cache();
+        let cached = cache.iter().flat_map(|cache| libraries(cache));
+        let cached: Vec<(String, PathBuf)> = cached.filter_map(real).collect();
+
+        let Some(directory) = self.nvml.as_deref().and_then(Path::parent) else {
+            return cache.map(|_| cached);
+        };
+        // A file without a link may be left over from another version.
+        let mut beside = entries(directory)?;
+        beside.retain(|name, file| {
+            let is_current = !file.ends_with(name) || name.ends_with(&self.version);
+            name.contains(".so") && (is_current || is_soname(name))
+        });
+
+        let nvml = self.nvml.as_ref().and_then(|path| path.canonicalize().ok());
+        if cached.iter().any(|(_, file)| Some(file) == nvml.as_ref()) {
+            Ok(cached.into_iter().chain(beside).collect())
+        } else {
+            Ok(beside.into_iter().chain(cached).collect())
+        }
     }
 
     /// Adds `file` under `name` if it belongs to the driver. The first file for a name wins, as it does in the loader.
@@ -110,17 +208,42 @@ impl DriverVolume {
             .join(if is_32_bit(file)? { "lib" } else { "lib64" });
         copy(file, &directory.join(&*file_name))?;
         // Indirect rendering looks for the GLX library under a second name.
-        for link in [
-            name.to_owned(),
-            name.replace("libGLX_nvidia", "libGLX_indirect"),
-        ] {
-            match std::os::unix::fs::symlink(&*file_name, directory.join(link)) {
-                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-                linked => linked?,
-            }
+        for name in [name, &name.replace("libGLX_nvidia", "libGLX_indirect")] {
+            link(&file_name, &directory.join(name))?;
         }
         Ok(())
     }
+}
+
+/// Keeps what is at `path`.
+fn link(file_name: &str, path: &Path) -> io::Result<()> {
+    match std::os::unix::fs::symlink(file_name, path) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+        linked => linked,
+    }
+}
+
+/// The real path of each file in a directory, by name.
+fn entries(directory: &Path) -> io::Result<BTreeMap<String, PathBuf>> {
+    let entries = std::fs::read_dir(directory)?.flatten();
+    let files = entries.filter_map(|entry| {
+        let name = entry.file_name().into_string().ok()?;
+        let file = entry.path().canonicalize().ok()?;
+        (file.is_file() && !name.starts_with('.')).then_some((name, file))
+    });
+    Ok(files.collect())
+}
+
+/// Whether `name` ends with one number, as the names that programs open do.
+fn is_soname(name: &str) -> bool {
+    let version = name.split_once(".so.").map(|(_, version)| version);
+    version.is_some_and(|version| version.parse::<u32>().is_ok())
+}
+
+/// The libraries of OpenGL have names that other vendors use too.
+fn is_for_computing(name: &str) -> bool {
+    let has = |prefix: &&str| name.starts_with(prefix);
+    ["libcuda", "libnv"].iter().any(has) && !INDEPENDENT_PREFIXES.iter().any(has)
 }
 
 fn belongs_to_driver(file_name: &str, version: &str) -> bool {

@@ -1,80 +1,117 @@
-//! Adds the driver's device nodes and files to a container that has its own root file system.
+//! Adds the driver's device nodes and files to a container.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use guards::Held;
 use launch::container::system_files::copy_device;
 use proto::mesos::Environment;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerMountInfo};
 
+use super::root::Root;
 use crate::error::Error;
-use crate::host::gpu::image::{COMPATIBILITY_LINK, ImageConfig, LABEL};
-use crate::host::gpu::nodes;
-use crate::host::gpu::volume::{DriverVolume, MOUNT_POINT};
+use crate::host::gpu::contents::Contents;
+use crate::host::gpu::image::{ImageConfig, LABEL, LIBRARY_PATH};
+use crate::host::gpu::supply::{self, Request};
+use crate::host::gpu::{Card, Gpus, nodes, task_mounts};
 use crate::isolators::rootfs::{bind, make_devices_directory, within};
 use crate::steps::launch_info::variable;
 
-/// The mounts and variables for a container. `devices` is the directory of its device nodes on the host.
-pub fn launch_info(
-    config: &ContainerConfig,
-    devices: &Path,
-    volume: &DriverVolume,
-) -> Result<ContainerLaunchInfo, Error> {
-    let Some(rootfs) = config.rootfs.as_deref().map(Path::new) else {
-        return Ok(ContainerLaunchInfo::default());
-    };
-    let mut info = ContainerLaunchInfo {
-        mounts: device_mounts(rootfs, &devices.join("gpu"))?,
-        ..ContainerLaunchInfo::default()
-    };
-    let image = config
-        .docker
-        .as_ref()
-        .and_then(|docker| docker.manifest.as_ref()?.config.as_ref());
+/// A container that is being prepared.
+pub struct Container<'a> {
+    pub config: &'a ContainerConfig,
+    /// The GPUs that it can open.
+    pub cards: &'a [Card],
+    /// Whether it is an executor, whose later tasks can bring GPUs.
+    pub can_grow: bool,
+    /// The directory of its device nodes on the host.
+    pub devices: &'a Path,
+    /// `--sandbox_directory`
+    pub sandbox: &'a Path,
+}
+
+impl Container<'_> {
+    fn may_use_gpus(&self) -> bool {
+        !self.cards.is_empty() || self.can_grow
+    }
+}
+
+fn image_config(config: &ContainerConfig) -> ImageConfig {
+    let docker = config.docker.as_ref();
+    let image = docker.and_then(|docker| docker.manifest.as_ref()?.config.as_ref());
     let image = image.map(|image| ImageConfig {
         environment: image.env.clone(),
         labelled: image.labels.contains_key(LABEL),
-        compatibility_library: within(rootfs, Path::new(COMPATIBILITY_LINK))
-            .ok()
-            .and_then(|file| Some(file.file_name()?.to_str()?.to_owned())),
     });
-    let Some(image) = image.filter(ImageConfig::needs_driver) else {
-        return Ok(info);
+    image.unwrap_or_default()
+}
+
+/// The mounts and variables for a container.
+pub fn launch_info(gpus: &Gpus, container: &Container<'_>) -> Result<ContainerLaunchInfo, Error> {
+    let config = container.config;
+    let Some(rootfs) = config.rootfs.as_deref().map(Path::new) else {
+        return Ok(without_image(gpus, container));
+    };
+    let mut info = ContainerLaunchInfo {
+        mounts: device_mounts(rootfs, &container.devices.join("gpu"))?,
+        ..ContainerLaunchInfo::default()
     };
 
-    let target = within(rootfs, Path::new(MOUNT_POINT))?;
-    let inside = target.strip_prefix(rootfs).unwrap_or(&target);
-    Held::trusted(rootfs)
-        .and_then(|root| root.make_directories(inside))
-        .map_err(|error| {
-            Error::io(
-                format!(
-                    "Failed to create the container directory at '{}'",
-                    target.display()
-                ),
-                &error,
-            )
-        })?;
-    info.mounts.push(bind(
-        volume.path()?,
-        &target,
-        libc::MS_RDONLY | libc::MS_REC,
-    ));
-    let variables = image
-        .search_paths(volume.version())
-        .iter()
-        .map(|(name, value)| variable(name, value))
-        .collect();
+    let image = image_config(config);
+    if image.declines_driver() || !(container.may_use_gpus() || image.asks_for_driver()) {
+        return Ok(info);
+    }
+
+    let (root, driver) = (Root(rootfs), gpus.volume.files()?);
+    let libraries = Vec::from_iter(driver.libraries.keys().cloned());
+    let failed = |error| Error::io("Failed to add the Nvidia driver to the image", &error);
+    let mounts = task_mounts::of(config, container.sandbox);
+    let contents = Contents::of(&root, &libraries, &mounts).map_err(failed)?;
+    let request = Request {
+        image: &image,
+        contents: &contents,
+        brands: &Vec::from_iter(container.cards.iter().map(|card| card.brand)),
+        has_runtime: false,
+        inherits_library_path: gpus.executors_have_library_path,
+    };
+    let supply = supply::plan(request, driver).map_err(|error| error.to_string())?;
+
+    let scratch = container.devices.join("driver");
+    let added = root.add(&supply, &contents, driver, &scratch);
+    info.mounts.extend(added.map_err(failed)?);
+
+    set_variables(&mut info, config, &supply.variables);
+    Ok(info)
+}
+
+/// Executors do not inherit the variable by which the agent may have found the driver.
+fn without_image(gpus: &Gpus, container: &Container<'_>) -> ContainerLaunchInfo {
+    let mut info = ContainerLaunchInfo::default();
+    if container.may_use_gpus()
+        && !gpus.executors_have_library_path
+        && let Some(directory) = gpus.volume.directory_in_variable()
+    {
+        let variables = [(LIBRARY_PATH, directory.display().to_string())];
+        set_variables(&mut info, container.config, &variables);
+    }
+    info
+}
+
+fn set_variables(
+    info: &mut ContainerLaunchInfo,
+    config: &ContainerConfig,
+    variables: &[(&str, String)],
+) {
     // The executor of a command task stays outside of the image.
     let environment = if config.task_info.is_some() {
         &mut info.task_environment
     } else {
         &mut info.environment
     };
-    *environment = Some(Environment { variables });
-    Ok(info)
+    let variables = variables.iter().map(|(name, value)| variable(name, value));
+    *environment = Some(Environment {
+        variables: variables.collect(),
+    });
 }
 
 /// All nodes are present, because the allocation can grow later. The cgroup decides which ones can be opened.
