@@ -6,7 +6,7 @@ Each runs up to its own moment and waits there, so that one restart serves them 
 import collections
 import contextlib
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -77,17 +77,21 @@ def play_group(cases: list[Case], target: str) -> list[Outcome]:
         return [Outcome(error=error) for _ in cases]
 
 
+def divide[T](alike: Iterable[list[T]]) -> list[list[T]]:
+    """Into groups that one agent can hold, the largest first."""
+    groups = []
+    for members in alike:
+        count = -(-len(members) // CASES_PER_AGENT)
+        groups += [members[start::count] for start in range(count)]
+    return sorted(groups, key=len, reverse=True)
+
+
 def play(cases: list[Case], target: str) -> dict[Case, Outcome]:
     alike = collections.defaultdict(list)
     for case in cases:
         alike[case.isolators, builds(case, target)].append(case)
 
-    groups = []
-    for members in alike.values():
-        count = -(-len(members) // CASES_PER_AGENT)
-        groups += [members[start::count] for start in range(count)]
-    groups.sort(key=len, reverse=True)
-
+    groups = divide(alike.values())
     outcomes: dict[Case, Outcome] = {}
     with ThreadPoolExecutor(AGENTS_AT_ONCE) as pool:
         results = pool.map(play_group, groups, [target] * len(groups))

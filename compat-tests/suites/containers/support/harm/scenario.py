@@ -120,22 +120,16 @@ class Scenario:
                 raise Abandoned
 
     def find_writer(self, role: str, executor: str) -> Writer | None:
-        run = self.site.latest_run(".", executor)
-        for sandbox in [run, *run.glob("containers/*")]:
-            if (sandbox / f"{role}.replies").exists():
-                writer = Writer(role, executor, sandbox.resolve())
-                return writer if writer.has_said("ready") else None
-        return None
+        writer = self.site.find_writer(role, executor)
+        return writer if writer and writer.has_said("ready") else None
 
     def await_writer(self, role: str, executor: str) -> Writer:
         task = "second" if role == "second" else "first"
-        # An executor in Docker can run before this file exists, but would not survive a restart.
-        pid_file = self.site.latest_run("meta", executor) / "pids/forked.pid"
 
         def found() -> Writer | None:
             self.check_task(task)
             self.check_run(role, executor)
-            is_launched = self.is_running(task) and pid_file.exists()
+            is_launched = self.site.is_launched(self.workload.task_id(task), executor)
             return self.find_writer(role, executor) if is_launched else None
 
         self.writers.append(eventually(found, PATIENCE, f"{role} has started", 0.2))

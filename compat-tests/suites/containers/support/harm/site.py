@@ -21,7 +21,7 @@ from harness.waiting import eventually
 from . import images
 from .cases import Case
 from .framework import Framework
-from .writer import PATIENCE
+from .writer import PATIENCE, Writer
 
 VOLUME_MB = 8.0
 RESERVED = {"reservations": [{"type": "STATIC", "role": "dev"}]}
@@ -76,11 +76,12 @@ class Site(OwnCluster):
         target: str,
         build: str,
         cases: list[Case],
+        flags: Json,
     ) -> None:
         self.started, self.build, self.directory = started, build, directory
 
         resources = messages.resources(64, 65536, 65536) + make_disks(cases, self.directory)
-        self.flags: Json = FLAGS | {
+        self.flags: Json = FLAGS | flags | {
             "resources": json.dumps(resources),
             "cgroups_root": cgroups_root(directory),
             "fetcher_cache_dir": self.directory / "cache",
@@ -127,6 +128,21 @@ class Site(OwnCluster):
         framework = agent / "frameworks" / self.framework.scheduler.framework_id
         return framework / "executors" / executor / "runs/latest"
 
+    def is_launched(self, task: str, executor: str) -> bool:
+        """Whether the task runs, and would survive a restart of the agent."""
+        states = [status["state"] for status in self.framework.statuses(task)]
+        # An executor in Docker can run before this file exists.
+        pid_file = self.latest_run("meta", executor) / "pids/forked.pid"
+        return "TASK_RUNNING" in states and pid_file.exists()
+
+    def find_writer(self, role: str, executor: str) -> Writer | None:
+        """As soon as its command has started."""
+        run = self.latest_run(".", executor)
+        for sandbox in [run, *run.glob("containers/*")]:
+            if (sandbox / f"{role}.replies").exists():
+                return Writer(role, executor, sandbox.resolve())
+        return None
+
     def end_all_containers(self) -> None:
         self.framework.scheduler.call("TEARDOWN")
         eventually(lambda: not self.agent.state()["frameworks"], PATIENCE, "all have ended", 0.5)
@@ -140,13 +156,13 @@ class Site(OwnCluster):
 
 
 @contextlib.contextmanager
-def open_site(target: str, build: str, cases: list[Case]) -> Iterator[Site]:
-    """Leaves no process, mount or cgroup behind."""
+def open_site(target: str, build: str, cases: list[Case], **flags: str) -> Iterator[Site]:
+    """Leaves no process, mount or cgroup behind. `flags` are further ones of the agent."""
     started: list[Any] = []
     directory = scratch("harm")
     directory.chmod(0o755)
     try:
-        site = Site(started, directory, target, build, cases)
+        site = Site(started, directory, target, build, cases, flags)
         with contextlib.closing(site.framework.scheduler):
             yield site
     finally:

@@ -22,8 +22,8 @@ KILL_POLICY = {"grace_period": {"nanoseconds": 900 * 10**9}}
 
 
 class Workload:
-    def __init__(self, case: Case, site: Site) -> None:
-        self.case, self.site = case, site
+    def __init__(self, case: Case, site: Site, memory_mb: int = 128) -> None:
+        self.case, self.site, self.memory_mb = case, site, memory_mb
         self.volume_id = f"{case.name}-volume"
 
     def path(self, launch: Launch) -> str:
@@ -61,13 +61,13 @@ class Workload:
     def task_id(self, role: str) -> str:
         return f"{self.case.name}-{role}"
 
-    def launch(self, role: str, executor_id: str) -> Json:
-        """The operation for the task first, second or sidecar."""
+    def launch(self, role: str, executor_id: str, **fields: Json) -> Json:
+        """The operation for the task first, second or sidecar. `fields` replace the task's own."""
         task: Json = {
             "name": role,
             "task_id": {"value": self.task_id(role)},
             "agent_id": {"value": self.site.agent_id},
-            "resources": messages.resources(0.1, 128, role="dev"),
+            "resources": messages.resources(0.1, self.memory_mb, role="dev"),
         }
         launch = self.case.launch(role)
         if role != "sidecar" and launch.holder == "task":
@@ -82,6 +82,7 @@ class Workload:
             if role != "sidecar" and (container := self.task_container(launch)):
                 task["container"] = container
 
+        task |= fields
         if launch.executor == "group":
             group = {"executor": self.executor(role, executor_id), "task_group": {"tasks": [task]}}
             return {"type": "LAUNCH_GROUP", "launch_group": group}

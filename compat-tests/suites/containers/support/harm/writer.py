@@ -47,8 +47,11 @@ class Writer:
         self.acknowledged: list[str] = []
         self.orders = 0
 
+    def replies(self) -> list[str]:
+        return (self.sandbox / f"{self.role}.replies").read_text().splitlines()
+
     def has_said(self, line: str) -> bool:
-        return line in (self.sandbox / f"{self.role}.replies").read_text().splitlines()
+        return line in self.replies()
 
     def found_rows(self) -> set[str]:
         """Those that it has read at its start."""
