@@ -251,15 +251,17 @@ def test_a_volume_is_closed_only_when_roots_empty_directory_goes_to_another_user
 def test_a_task_that_drops_root_enters_its_volume_also_if_0_11_has_closed_that():
     drop = "setpriv --reuid=daemon --regid=daemon --clear-groups"
     command = f"mkdir data/db && chown daemon . data/db && {drop} touch data/db/rows"
-    with agent_with_volumes("abc", **DEFAULTS) as site:
+    with agent_with_volumes("abcd", **DEFAULTS) as site:
         directory_of(site, "b").chmod(0o4750)
         for name in "ab":
             site.run(command, resources=(volume(name),))
             assert owner(directory_of(site, name) / "db/rows") == "daemon"
 
-        tasks = in_pod("sidecar", "nobody", "true"), in_pod("db", "root", "touch data/rows")
+        own = member("own", f"{command} && echo written && {SLEEP}", [volume("d")])
+        tasks = in_pod("sidecar", "nobody", "true"), in_pod("db", "root", command), own
         start_group(site, "pod", *tasks, disks=[volume("c", "shared")])
-        assert can_read("daemon", directory_of(site, "c") / "rows")
+        assert [owner(directory_of(site, name) / "db/rows") for name in "cd"] == ["daemon"] * 2
+        assert can_read("bin", directory_of(site, "c") / "db/rows")
 
 
 @pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))

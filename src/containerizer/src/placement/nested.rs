@@ -235,6 +235,7 @@ fn link_one(
 
     let annotated = Vec::from_iter(parent.iter().map(Placement::annotated));
     let source = volume_sandbox_path::source(site.work_dir, &annotated, site.sandbox(), wanted)?;
+    let source = for_root(site, parent, volume).unwrap_or(source);
     let existing = site.sandbox().join(&path).read_link();
     if existing.is_ok_and(|original| original == source) {
         return Ok(Access::AsAsked);
@@ -258,6 +259,16 @@ fn link_one(
     site.clear_sandbox(&path)?;
     sandbox::hold(site.sandbox())?.link(&path, &source)?;
     Ok(access)
+}
+
+/// The directory of a persistent volume that `volume` leads into, if the container runs as root.
+/// It can switch to any user, and the parent's sandbox lets only its tasks' own users pass.
+fn for_root(site: &Site<'_>, parent: &[Placement], volume: &Volume) -> Option<PathBuf> {
+    let user = sandbox::hold(site.sandbox()).ok()?.metadata().ok()?.uid();
+    let reach = reach::into(parent, volume).filter(|_| user == 0 && !site.mounts)?;
+    let mut directory = volume_path(site.work_dir, &reach.held.resource)?;
+    directory.extend(&reach.part);
+    Some(directory)
 }
 
 /// Those of the linked volumes `reached` that the container's user may not write to. `reached` has

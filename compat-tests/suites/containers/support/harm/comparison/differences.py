@@ -75,14 +75,7 @@ LOCKOUTS = [
         says=("Permission denied",),
         is_relaunch=True,
     ),
-    # Apache Mesos runs the pods of the next two without their volume, and loses their rows.
-    Failure(
-        "a pod's task drops root, and cannot follow its link through the executor's sandbox",
-        guards=(),
-        programs=("takes_subdirectory", "takes_volume", "serves_roots_page"),
-        places=(LINKED_POD,),
-        says=("Permission denied",),
-    ),
+    # Apache Mesos runs this pod without its volume, and loses its rows.
     Failure(
         "a pod's volume has the files of another user",
         guards=(),
