@@ -8,6 +8,7 @@ from harness import dockerd
 from harness.docker_tasks import REASON, container, daemon  # noqa: F401
 from harness.persistent_volumes import agent_with_volumes, directory_of, volume
 from harness.preflight import preflight
+from harness.waiting import eventually
 
 pytestmark = [
     pytest.mark.ours_only("on 1.11.0, every user can read a volume"),
@@ -47,6 +48,25 @@ def test_only_docker_reaches_a_roles_volumes_until_the_first_link():
 
 def test_a_docker_task_does_not_lock_out_a_linked_task_that_has_yet_to_write():
     with agent_with_volumes("ab", **FLAGS) as site:
-        site.run("true", resources=(volume("a"),))
+        role = directory_of(site).parent
+        site.reaches(site.launch("sleep 1000", resources=(volume("a"),)), "TASK_RUNNING")
         in_docker(site, "true", "b")
-        assert directory_of(site).parent.stat().st_mode & 0o005 == 0o005
+        assert role.stat().st_mode & 0o005 == 0o005
+
+        # As Apache Mesos and earlier releases leave it.
+        role.chmod(0o755)
+        site.restart()
+        in_docker(site, "true", "b")
+        assert role.stat().st_mode & 0o005 == 0o005
+
+
+@pytest.mark.needs("mesos-preflight")
+def test_the_check_before_a_rollback_names_a_closed_role_that_has_no_volume_left():
+    with agent_with_volumes("a", **FLAGS) as site:
+        in_docker(site, "true", "a")
+        site.until_idle()
+        site.batch.accept(lambda _: [{"type": "DESTROY", "destroy": {"volumes": [volume()]}}])
+        eventually(lambda: not directory_of(site).exists(), 60, "the volume is deleted")
+
+        found = preflight("--rollback-to=0.11", site.agent.process.pid, status=0)["warning"]
+        assert f"`chmod 04755 {directory_of(site).parent}`" in str(found)

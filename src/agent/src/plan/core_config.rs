@@ -77,7 +77,7 @@ fn helper(launcher_dir: &Path, name: &str) -> Result<String, String> {
 
 impl CorePlan {
     /// The directories of the PATH disks.
-    pub(crate) fn path_disks(&self) -> impl Iterator<Item = &str> {
+    pub fn path_disks(&self) -> impl Iterator<Item = &str> {
         super::resources::path_disks(&self.resources)
     }
 

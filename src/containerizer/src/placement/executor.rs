@@ -9,7 +9,7 @@ use resources::unmounted::is_mountable;
 
 use super::obstacle::{Obstacle, Problem, settle};
 use super::site::{Occupant, Site, Target, overlap};
-use super::{Placement, access, asked_path, persistent, volume_of};
+use super::{Placement, access, asked_path, persistent, role_directory, volume_of};
 use crate::error::{Error, ErrorKind};
 use crate::isolators::filesystem_posix::persistence_id;
 
@@ -306,6 +306,10 @@ pub fn after_restart(site: &Site<'_>, resources: &[Resource]) -> Result<Vec<Plac
         });
         let place = usable.map(|(_, path)| path);
         let place = place.ok_or_else(|| why_missing(site, volume));
+        if place.is_ok() && !site.mounts {
+            // Apache Mesos and earlier releases make links without marking the role's directory.
+            let _ = role_directory::close_or_open(site, volume);
+        }
         let placement = Placement::new(volume.clone(), place);
         let doomed = doomed(site, &placement, false);
         placements.extend([placement].into_iter().chain(doomed));

@@ -31,7 +31,7 @@ pub fn is_unreachable(path: &Path) -> bool {
     above.any(|one| one.metadata().is_ok_and(|found| found.mode() & 0o011 == 0))
 }
 
-/// For a volume that a top-level container is about to get.
+/// For a volume that a top-level container is about to get, or has as a link.
 pub fn close_or_open(site: &Site<'_>, volume: &Resource) -> io::Result<()> {
     // A link must not arrive between the look at the directory and its closing.
     static ROLES: KeyedLock<PathBuf> = KeyedLock::new();
@@ -53,7 +53,7 @@ pub fn close_or_open(site: &Site<'_>, volume: &Resource) -> io::Result<()> {
     Held::trusted(role)?.chmod(mode)
 }
 
-/// Protects the tasks that Apache Mesos or an earlier release has given a link.
+/// Other programs, such as a backup, may read a volume that is in use.
 fn is_unused(role: &Path) -> io::Result<bool> {
     for volume in Held::trusted(role)?.list()? {
         let volume = volume?;

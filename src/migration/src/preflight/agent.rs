@@ -164,6 +164,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
                     build: &build,
                     found: &found,
                     executors: &executors,
+                    path_disks: core.iter().flat_map(CorePlan::path_disks).collect(),
                 };
                 volumes::check(&flags, config, predecessor, rollback_to, report).await;
             }

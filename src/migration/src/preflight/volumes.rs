@@ -41,6 +41,8 @@ pub struct Predecessor<'a> {
     pub build: &'a Build,
     pub found: &'a RecoveredState,
     pub executors: &'a Executors,
+    /// The roots of the PATH disks in `--resources`.
+    pub path_disks: Vec<&'a str>,
 }
 
 /// What this machine runs and stores.
@@ -127,7 +129,7 @@ pub async fn check(
         created,
     };
     if let Some(target) = rollback_to {
-        return rollback::check(&site, target, report);
+        return rollback::check(&site, &predecessor.path_disks, target, report);
     }
 
     let mut build = Build::Unknown;

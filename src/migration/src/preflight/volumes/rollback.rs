@@ -18,9 +18,9 @@ use crate::workload::Volume;
 /// The mode of a role's directory that is closed for its Docker tasks.
 const CLOSED_ROLE: u32 = 0o4700;
 
-pub fn check(site: &Site<'_>, target: Release, report: &mut Report) {
+pub fn check(site: &Site<'_>, path_disks: &[&str], target: Release, report: &mut Report) {
     if target <= LAST_THAT_CLOSES_FOR_ROOT {
-        warn_of_closed_roles(site, target, report);
+        warn_of_closed_roles(site, path_disks, target, report);
     }
     if target > LAST_THAT_RUNS_WITHOUT {
         return;
@@ -156,10 +156,16 @@ fn warn_of_closed(site: &Site<'_>, target: Release, report: &Report) {
     }
 }
 
-/// No link leads into such a directory yet, because the first one opens it.
-fn warn_of_closed_roles(site: &Site<'_>, target: Release, report: &Report) {
-    let roles = site.directories();
-    let roles = BTreeSet::from_iter(roles.filter_map(|(_, path)| Some(path.parent()?.to_owned())));
+/// No link leads into such a directory yet, because the first one opens it. It outlasts its volumes.
+fn warn_of_closed_roles(site: &Site<'_>, path_disks: &[&str], target: Release, report: &Report) {
+    let roots = path_disks.iter().chain(&[""]);
+    let roots = roots.map(|root| site.config.work_dir.join(root).join("volumes/roles"));
+    let listed = roots.flat_map(|root| root.read_dir()).flatten().flatten();
+    let mut roles = BTreeSet::from_iter(listed.map(|role| role.path()));
+
+    // The disks of resource providers are not in the flags.
+    let volumes = site.directories();
+    roles.extend(volumes.filter_map(|(_, path)| Some(path.parent()?.to_owned())));
     let is_closed = |path: &PathBuf| {
         path.metadata()
             .is_ok_and(|it| it.mode() & 0o7777 == CLOSED_ROLE)
