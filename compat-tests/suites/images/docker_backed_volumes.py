@@ -76,7 +76,7 @@ def refusal(site, info, *resources):
 @pytest.fixture(scope="module")
 def site(image):
     """Each case has volumes of its own."""
-    with agent_with_volumes("abcdefghijkl", **FLAGS, docker_remove_delay="1ms") as started:
+    with agent_with_volumes("abcdefghijklm", **FLAGS, docker_remove_delay="1ms") as started:
         yield started
 
 
@@ -112,13 +112,22 @@ def test_an_image_with_files_fails_and_its_status_names_the_mapping_that_keeps_t
     assert site.run("cat /db/data/*", advised, resources=(volume(name, *renamed),)) == "row\n"
 
 
-def test_the_advised_parameter_gives_a_task_the_files_of_its_image(site):
-    disk = volume("l")
-    message = refusal(site, declaring(mapping("data"), image=SEEDED), disk)
+@pytest.mark.parametrize(
+    ("name", "path", "volumes"),
+    [
+        pytest.param("l", "data", [mapping("data")], id="mapped"),
+        pytest.param("m", "/db", [], id="absolute"),
+    ],
+)
+def test_the_advised_parameter_gives_a_task_the_files_of_its_image(site, name, path, volumes):
+    message = refusal(site, declaring(*volumes, image=SEEDED), volume(name, path))
     assert "parameter volume=/db/data " in message
 
-    info = declaring(mapping("data"), image=SEEDED, volume="/db/data")
-    assert site.run("cat /db/data/seed", info, resources=(disk,)) == "image\n"
+    first = message.partition("To keep the data there")[0]
+    pairs = re.findall(r"host_path '(.*?)' and container_path '(.*?)'", first)
+    renamed = re.findall(r"container_path to '(.*?)'", first) or [path]
+    info = declaring(*volumes, *(mapping(*pair) for pair in pairs), image=SEEDED, volume="/db/data")
+    assert site.run("cat /db/data/seed", info, resources=(volume(name, *renamed),)) == "image\n"
 
 
 @pytest.mark.parametrize(
@@ -145,6 +154,15 @@ def test_an_unprivileged_task_gets_the_directory_for_its_own_user():
     with agent_with_volumes("a", **FLAGS, docker_unprivileged="true") as own:
         own.run(ADD_ROW, declaring(), resources=(volume("a", "/db"),), user="nobody")
         assert (directory_of(own) / "data").owner() == "nobody"
+
+        # Such a task may have neither a host path nor the parameter `volume`.
+        seeded = declaring(image=SEEDED)
+        task = own.launch("true", seeded, resources=(volume("a", "/db"),), user="nobody")
+        message = own.reaches(task, "TASK_FAILED")["message"]
+        ((path, part),) = re.findall(r"at exactly '(.*?)', so move .* directory '(.*?)'", message)
+        (directory_of(own) / part / "rows").rename(directory_of(own) / "rows")
+        disk = volume("a", path)
+        assert own.run("cat /db/data/rows", seeded, resources=(disk,), user="nobody") == "row\n"
 
 
 def test_a_link_in_the_volume_is_not_followed(site, tmp_path):

@@ -209,6 +209,7 @@ def test_a_task_keeps_its_files_at_a_volume_of_the_image(start):
     dockerd.make_image("db:1", changes=["VOLUME /srv/db/data"], empty=["srv/db/data/seed"])
     error = mesos(f"{run} -v pg:/srv/db -- true", status=125)
     (advised,) = re.findall(r"add (--volume \S+),", error)
+    assert "parameter" not in error
     assert mesos(f"{run} -v pg:/srv/db {advised} -- ls /srv/db/data") == "0\n1\n"
 
 

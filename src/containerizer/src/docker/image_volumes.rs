@@ -188,8 +188,8 @@ pub(super) async fn at_launch(
                             continue;
                         }
                         Ok(None) => {
-                            let mapping = layout.mapping(&root.volume, part, path);
-                            DockerObstacle::image_files(&mapping, path)
+                            let remedy = layout.remedy_for_files(&root.volume, part, path);
+                            DockerObstacle::ImageFiles(remedy)
                         }
                         Err(error) => DockerObstacle::NotBacked(error.into()),
                     }

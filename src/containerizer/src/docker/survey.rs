@@ -171,8 +171,8 @@ fn covered(layout: &Layout, pid: Option<i32>, data: Data, at: &Path) -> Option<C
             let launch = match pid.and_then(|pid| has_image_files(pid, at)) {
                 _ if root.volume.shared.is_some() => Launch::Refuses,
                 Some(true) => {
-                    let mapping = layout.mapping(&root.volume, &part, at);
-                    Launch::RefusesFiles(Refusal::of(&DockerObstacle::image_files(&mapping, at)))
+                    let remedy = layout.remedy_for_files(&root.volume, &part, at);
+                    Launch::RefusesFiles(Refusal::of(&DockerObstacle::ImageFiles(remedy)))
                 }
                 Some(false) => Launch::Backs,
                 None => Launch::Unknown,

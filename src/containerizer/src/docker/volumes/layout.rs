@@ -186,30 +186,43 @@ impl Layout {
         clean_path(self.mapped.join(container_path))
     }
 
-    /// How a task gets `part` of a persistent volume `at` a path. Follows "To keep the data, ".
-    pub fn mapping(&self, volume: &Resource, part: &Path, at: &Path) -> String {
+    /// The remedies for an image that has files `at` the path of `part` of a persistent volume.
+    pub fn remedy_for_files(&self, volume: &Resource, part: &Path, at: &Path) -> String {
         let pair = |source: &Path, at: &Path| {
             let (source, at) = (source.display(), at.display());
             format!("a volume with host_path '{source}' and container_path '{at}'")
         };
+        let keep =
+            |what| format!("To keep the data there, add {what}, which hides the image's files");
+        let keep_or_drop = |top: &Path| {
+            format!(
+                "{}. If nothing there needs to last, add the Docker parameter volume={} instead",
+                keep(pair(&below(top, part), at)),
+                at.display()
+            )
+        };
 
         let asked = asked_path(volume);
         match Target::parse(asked, Some(&self.mapped)) {
-            // That command has no relative sources.
+            // That command has no relative sources, and accepts no option that covers a volume.
             _ if asked.starts_with(PREFIX_OF_MESOS_RUN) => {
                 let directory = own_directory(&self.work_dir, volume).unwrap_or_default();
                 let source = below(&directory, part);
-                format!("add --volume {}:{}", source.display(), at.display())
+                keep(format!("--volume {}:{}", source.display(), at.display()))
             }
-            Ok(Target::Sandbox(path)) => format!("add {}", pair(&below(path.as_ref(), part), at)),
-            // No other volume may be below a persistent one that has an absolute path.
+            Ok(Target::Sandbox(path)) => keep_or_drop(path.as_ref()),
+            // Nothing may be mounted below a persistent volume that has an absolute path.
             Ok(Target::Image(_)) | Err(_) => {
                 let name = Path::new(persistence_id(volume));
                 format!(
-                    "change the persistent volume's container_path to '{}', and add {} and {}",
+                    "First change the persistent volume's container_path to '{}', and add {}. {}. \
+                     An unprivileged container must have the volume at exactly '{}', so move the \
+                     files of the volume's directory '{}' to its top",
                     name.display(),
                     pair(name, asked.as_ref()),
-                    pair(&below(name, part), at)
+                    keep_or_drop(name),
+                    at.display(),
+                    part.display()
                 )
             }
         }

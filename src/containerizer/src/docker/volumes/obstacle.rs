@@ -41,15 +41,6 @@ pub(crate) enum DockerObstacle {
 }
 
 impl DockerObstacle {
-    /// `mapping` says how the task gets the volume's directory `at` that path.
-    pub fn image_files(mapping: &str, at: &Path) -> DockerObstacle {
-        Self::ImageFiles(format!(
-            "To keep the data there, {mapping}, which hides the image's files. If nothing there \
-             needs to last, add the Docker parameter volume={} instead",
-            at.display()
-        ))
-    }
-
     pub fn covered_host_path(covered: &Path, at: &Path) -> DockerObstacle {
         let (covered, at) = (covered.display(), at.display());
         Self::CoveredHostPath(format!(
