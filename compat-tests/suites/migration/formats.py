@@ -15,6 +15,7 @@ from harness.cgroups import disposable
 from harness.election import server  # noqa: F401
 from harness.linux_agent import LinuxAgent
 from harness.messages import make
+from harness.persistent_volumes import unmounted
 from harness.pid_scheduler import PidScheduler
 from harness.resource_provider import disks, subscribed
 from harness.scripted_registry import Registry, container, digest, ranged
@@ -332,6 +333,25 @@ def test_sandboxes_without_checkpoints_and_an_unfinished_pull_are_collected(open
     finally:
         machine.kill()
         boxes.remove_groups(leftovers.ROOT)
+
+
+@pytest.mark.parametrize("format", [one for one in formats_with("leftovers") if int(one) >= 11])
+def test_a_sandbox_with_files_in_the_place_of_a_volumes_link_is_named_and_kept(opened, format):
+    machine, about = opened(format, "leftovers")
+    executors = machine.directory.glob("links/work/slaves/*/frameworks/*/executors/*")
+    by_id = {path.name: path for path in executors}
+    intact, cut_off = (by_id[about["tasks"][name]] for name in ("intact", "cut_off"))
+
+    try:
+        master = machine.master()
+        agent = machine.agent("links", gc_delay="1ms")
+        agent.wait_logged("The sandbox is kept")
+        eventually(lambda: not intact.exists(), 60)
+        (line,) = eventually(lambda: unmounted(master.address), 60)
+        assert f"/executors/{cut_off.name}/" in line
+        assert [path.read_text() for path in cut_off.glob("runs/*-*/data/rows")] == ["row\n"]
+    finally:
+        machine.kill()
 
 
 @pytest.mark.parametrize("format", formats_with("quorum"))
