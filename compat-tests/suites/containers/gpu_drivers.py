@@ -162,7 +162,7 @@ def test_no_link_leads_out_of_the_image(site, kind, tmp_path):
     image.path("etc/ld.so.cache").move(image.path(f"{tmp_path}/cache"))
     image.path("etc/ld.so.cache").symlink_to(tmp_path / "cache")
     image.path("usr/bin").symlink_to(f"../../../../../../../../../../../../../..{tmp_path}")
-    image.path("bin/nvidia-smi").symlink_to(tmp_path / "program")
+    image.path("bin/nvidia-smi").symlink_to(tmp_path / "nvidia-smi")
     with site.task(kind, image.publish()) as ask:
         assert_finds_driver(ask)
     assert {file.name: file.read_text() for file in tmp_path.iterdir()} == {"cache": "the host's"}
@@ -181,6 +181,52 @@ def test_a_task_keeps_its_own_driver_and_its_volumes_get_no_file(site, kind, tmp
     with site.task(kind, site.image().publish(), volumes=volumes) as ask:
         assert_finds_driver(ask)
     assert list(tmp_path.iterdir()) == []
+
+
+@long
+@EACH_KIND
+def test_the_images_own_files_and_the_targets_of_its_links_stay(site, kind):
+    image = site.image()
+    image.path("usr/local/nvidia/own").touch()
+    image.path("usr/bin/nvidia-smi").symlink_to("/bin/busybox")
+    directory = next(image.root.rglob("libc.so.6")).parent
+    (directory / "libcuda.so").symlink_to("/usr/local/nvidia/lib/libcuda.so")
+    with site.task(kind, image.publish()) as ask:
+        assert ask(f"env -i {LOAD}; ls /usr/local/nvidia") == ["host", "own"]
+
+    linked = site.image()
+    linked.add_compatibility([390])
+    link = linked.root / directory.relative_to(image.root) / "libcuda.so"
+    link.symlink_to(f"/{COMPATIBILITY}/libcuda.so.1")
+    with site.task(kind, linked.publish(*CUDA)) as ask:
+        assert ask(f"{LOAD} libcuda.so") == ["compat"] * 2
+
+
+@long
+@EACH_KIND
+def test_a_volume_for_the_drivers_programs_leaves_its_libraries(site, kind, tmp_path):
+    volumes = [volume(tmp_path, "/usr/local/nvidia/bin")]
+    with site.task(kind, site.image().publish(*CUDA), volumes=volumes) as ask:
+        assert ask(f"{LOAD}; env -i {LOAD}") == ["host"] * 2
+
+
+@long
+def test_a_package_can_replace_the_drivers_library_in_a_mesos_container(site):
+    image = site.image().publish(*CUDA)
+    with site.task("mesos", image) as ask:
+        replace = "for f in /lib*/libcuda.so.1 /lib*/*/libcuda.so.1; do touch new; mv new $f; done"
+        assert "busy" not in ask(replace)
+        assert ask(f"{LOAD}; env -i {LOAD}") == ["host", "missing"]
+    with site.task("mesos", image, gpus=0) as ask:
+        assert ask(f"{LOAD}; env -i {LOAD}") == ["host", "missing"]
+
+
+@long
+def test_a_docker_task_keeps_the_library_path_in_its_file_of_variables(site, tmp_path):
+    (tmp_path / "variables").write_text("LD_LIBRARY_PATH=/app\n")
+    options = {"env-file": str(tmp_path / "variables")}
+    with site.task("docker", site.image().publish(), options=options) as ask:
+        assert ask(f"echo $LD_LIBRARY_PATH; {LOAD}") == ["/app", "host"]
 
 
 @long

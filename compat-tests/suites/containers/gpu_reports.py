@@ -109,13 +109,16 @@ def test_a_hung_driver_blocks_nothing_and_its_figures_go_missing(programs, tmp_p
         eventually(lambda: gpus(node)["first"] == [FIGURES], 60, "the driver answers again")
 
 
-def assert_is_named(node, directory, cause):
-    """By doctor and by preflight, while the agent offers all GPUs."""
-    assert node.agent.state()["resources"]["gpus"] == 3
+def assert_doctor_names(node, directory, cause):
     with Mesos(directory, node.agent.master).running("doctor") as (process, wait):
         assert process.wait() == 1
         assert re.search(f"gpus_unusable.*{cause}", " ".join(wait("gpus_unusable").split()))
 
+
+def assert_is_named(node, directory, cause):
+    """By doctor and by preflight, while the agent offers all GPUs."""
+    assert node.agent.state()["resources"]["gpus"] == 3
+    assert_doctor_names(node, directory, cause)
     lines = preflight("agent", *node.agent.arguments(), status=0, **node.agent.extra)
     assert sum(cause in line for line in lines["warning"]) == 1
 
@@ -157,6 +160,8 @@ def unlisted_driver(programs, directory, *libraries):
         for file in programs.with_name("lib").glob(f"{library}.so.*"):
             shutil.copy(file, driver / "lib64", follow_symlinks=False)
 
+    (driver / "lib64/libnvidia-empty.so.1").touch()
+
     Image(directory, "plain").publish(in_docker=False)
     flags = {
         "isolation": f"{ISOLATION},docker/runtime",
@@ -181,7 +186,8 @@ def test_the_driver_is_found_beside_the_loaded_nvml(programs, tmp_path):
         node.start("image", 1, container=PLAIN)
         assert node.ask("image", "load libcuda.so.1; nvidia-smi").split()[:2] == ["host", "driver"]
         node.start("host", 1)
-        assert node.ask("host", f"{tmp_path}/plain/bin/load libcuda.so.1") == "host"
+        found = node.ask("host", f"{tmp_path}/plain/bin/load libcuda.so.1; nvidia-smi")
+        assert found.split()[:2] == ["host", "driver"]
 
 
 @long
@@ -192,3 +198,13 @@ def test_without_libcuda_a_task_with_a_gpu_and_an_image_fails_with_the_cause(pro
         with pytest.raises(NotRunning, match=cause):
             node.start("with-gpu", 1, container=PLAIN)
         node.start("without", 0, container=PLAIN)
+
+
+@long
+def test_doctor_names_a_copy_of_the_driver_that_has_failed(programs, tmp_path):
+    with gpu_agent("ours", programs) as node:
+        (copy,) = node.agent.directory.glob("**/isolators/gpu/nvidia_*")
+        shutil.rmtree(copy / "bin")
+        (copy / "bin").touch()
+        node.restart()
+        assert_doctor_names(node, tmp_path, "Failed to copy the Nvidia driver's files")

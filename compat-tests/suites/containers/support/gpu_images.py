@@ -65,6 +65,7 @@ class Image:
         note = struct.pack("III", 19, len(text), 0) + b"NVIDIA Corporation\0\0" + text
         note += bytes(-len(note) % 4)
         self.add_library(f"{COMPATIBILITY}/libcuda.so.410.48", "compat", note)
+        self.path(f"{COMPATIBILITY}/libcuda.so").symlink_to("libcuda.so.1")
 
     def cache(self, *directories: str, layout: str = "new") -> None:
         """Runs ldconfig, as the build of an image does."""

@@ -56,8 +56,8 @@ pub(super) fn plan(
     let fetcher_cache_dir = errors
         .keep(absolute(&directories.fetcher_cache_dir))
         .unwrap_or_default();
-    let mut variables = flags.executors.environment().into_iter().flatten();
-    let has_library_path = variables.any(|(name, _)| name == "LD_LIBRARY_PATH");
+    let variables = flags.executors.environment().into_iter().flatten();
+    let variables = variables.map(|(name, _)| name.to_owned()).collect();
     containerizer::Config {
         containerizers: flags.containerizer.containerizers.clone(),
         docker: selection.docker.then(|| docker(flags, machine)),
@@ -66,7 +66,7 @@ pub(super) fn plan(
         ports,
         gpus: offer
             .and_then(|offer| offer.gpus.clone())
-            .map(|inventory| Arc::new(Gpus::new(inventory, &runtime_dir, has_library_path))),
+            .map(|inventory| Arc::new(Gpus::new(inventory, &runtime_dir, variables))),
         images,
         ignore_docker_runtime: flags.images.docker_ignore_runtime,
         sandbox_directory: PathBuf::from(&directories.sandbox_directory),

@@ -63,7 +63,11 @@ pub fn allocate(
     };
     tracing::info!(container = %id, "Container {} holds the GPUs with the minor numbers {minors:?}", id);
     let cards = gpus.cards(&minors);
-    gpus.check(id).map_err(|error| error.to_string())?;
+
+    // Nvidia's runtime can give a container one instance of a card in MIG mode.
+    if !image.is_some_and(|image| image.has_runtime) {
+        gpus.check(id).map_err(|error| error.to_string())?;
+    }
 
     let devices = nodes::control()
         .map(str::to_owned)

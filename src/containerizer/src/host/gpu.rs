@@ -37,6 +37,7 @@ pub use self::loader_cache::LoaderCache;
 pub use self::nvml::driver;
 use self::sampler::Samples;
 pub use self::selection::{Card, Driver, Inventory, Request, SelectionError, select};
+use self::supply::NoCuda;
 use self::volume::DriverVolume;
 pub use self::volume::libraries;
 use crate::ContainerId;
@@ -52,8 +53,8 @@ pub struct Gpus {
     allocator: Mutex<Allocator>,
     samples: Samples,
     pub(crate) volume: DriverVolume,
-    /// Whether `--executor_environment_variables` has `LD_LIBRARY_PATH`.
-    pub(crate) executors_have_library_path: bool,
+    /// The names in `--executor_environment_variables`.
+    executor_variables: Vec<String>,
 }
 
 /// CUDA finds no device on a card in MIG mode, unless it may open one of the card's instances.
@@ -69,11 +70,7 @@ pub struct Partitioned {
 
 impl Gpus {
     /// Changes nothing on the machine.
-    pub fn new(
-        inventory: Inventory,
-        runtime_dir: &Path,
-        executors_have_library_path: bool,
-    ) -> Gpus {
+    pub fn new(inventory: Inventory, runtime_dir: &Path, executor_variables: Vec<String>) -> Gpus {
         let Inventory {
             driver_version,
             library,
@@ -86,7 +83,7 @@ impl Gpus {
             allocator: Mutex::new(Allocator::new(cards.keys().copied().collect(), unusable)),
             samples: Samples::default(),
             cards,
-            executors_have_library_path,
+            executor_variables,
         }
     }
 
@@ -94,9 +91,8 @@ impl Gpus {
     /// `helper`, which is `mesos-containerizer`. Blocks.
     pub(crate) fn set_up(self: &Arc<Self>, helper: PathBuf) -> Result<(), String> {
         nodes::load_unified_memory()?;
-        if let Err(error) = self.volume.files() {
-            tracing::warn!("{error}. The next launch that needs the driver's files tries again");
-        }
+        // The next launch that needs the copy tries again.
+        let _ = self.volume.files();
         for fault in self.faults() {
             tracing::warn!("{fault}");
         }
@@ -106,21 +102,27 @@ impl Gpus {
 
     /// Why tasks cannot use some or all of the offered GPUs. Never blocks.
     pub fn faults(&self) -> Vec<String> {
-        self.faults_with(self.volume.lacks_cuda())
+        let lack = self.volume.lacks_cuda().then(|| NoCuda.to_string());
+        self.faults_with(lack.or(self.volume.error()))
     }
 
     /// The [`Gpus::faults`] of an agent that would start now. Changes nothing, but blocks.
     pub fn expected_faults(&self) -> Vec<String> {
-        self.faults_with(self.volume.would_lack_cuda())
+        self.faults_with(self.volume.would_lack_cuda().then(|| NoCuda.to_string()))
     }
 
-    fn faults_with(&self, lacks_cuda: bool) -> Vec<String> {
+    fn faults_with(&self, of_driver: Option<String>) -> Vec<String> {
         let partitioned = self.cards.values().filter_map(|card| usable(card).err());
-        let driver = (lacks_cuda && !self.cards.is_empty()).then(|| supply::NoCuda.to_string());
+        let of_driver = of_driver.filter(|_| !self.cards.is_empty());
         partitioned
             .map(|one| one.to_string())
-            .chain(driver)
+            .chain(of_driver)
             .collect()
+    }
+
+    /// Whether the operator gives executors that variable.
+    pub(crate) fn executors_have(&self, name: &str) -> bool {
+        self.executor_variables.iter().any(|one| one == name)
     }
 
     /// The index and the recent use of each GPU that a top-level container holds. Never waits for

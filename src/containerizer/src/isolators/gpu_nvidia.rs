@@ -161,7 +161,9 @@ impl Isolator for GpuNvidia {
         let container = injection::Container {
             config,
             cards: &cards,
-            can_grow: id.parent.is_none() && config.task_info.is_none(),
+            can_grow: id.parent.is_none()
+                && config.executor_info.is_some()
+                && config.task_info.is_none(),
             devices: &directory.join(paths::DEVICES),
             sandbox: &self.sandbox_directory,
         };

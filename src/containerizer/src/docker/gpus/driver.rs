@@ -24,7 +24,8 @@ use crate::host::gpu::{self, Card, Gpus, task_mounts};
 pub struct Examined {
     config: ImageConfig,
     contents: Contents,
-    has_runtime: bool,
+    /// Whether Nvidia's runtime mounts the driver.
+    pub(super) has_runtime: bool,
 }
 
 fn own_parameters(config: &ContainerConfig) -> impl Iterator<Item = &Parameter> {
@@ -89,15 +90,12 @@ async fn look(
     config: Arc<ContainerConfig>,
     image: Image,
 ) -> Result<Examined, Error> {
-    let names = move || {
-        let libraries = &gpus.volume.files()?.libraries;
-        Ok::<_, String>(Vec::from_iter(libraries.keys().cloned()))
-    };
-    let libraries = blocking::run(Dependency::Local, names).await??;
+    let files = move || gpus.volume.files().cloned();
+    let driver = blocking::run(Dependency::Local, files).await??;
 
     let Target { id, settings, .. } = &target;
     let mounts = task_mounts::of(&config, Path::new(&settings.sandbox_directory));
-    let contents = image_files::contents(settings, &image, &libraries, &mounts).await;
+    let contents = image_files::contents(settings, &image, &driver, &mounts).await;
 
     // A proxy in front of the daemon may forbid the look, and those tasks need a driver too.
     let contents = contents.unwrap_or_else(|error| {
@@ -105,7 +103,7 @@ async fn look(
             "Container {id} gets the Nvidia driver in the library directories of all systems, and \
              no forward compatibility, because its image cannot be read: {error}"
         );
-        Contents::assumed(&mounts)
+        Contents::assumed(&driver, &mounts)
     });
     Ok(Examined {
         has_runtime: has_runtime(settings, &config, &image.config).await,
@@ -159,8 +157,10 @@ pub fn parameters(
         image: &image.config,
         contents: &image.contents,
         brands: &Vec::from_iter(cards.iter().map(|card| card.brand)),
+        may_use_gpus: true,
         has_runtime: image.has_runtime,
-        inherits_library_path: (gpus.executors_have_library_path && !facts.command_task)
+        inherits_library_path: (gpus.executors_have(LIBRARY_PATH) && !facts.command_task)
+            || own_parameters(config).any(|one| one.key == "env-file")
             || of_hooks.is_some_and(|json| json.contains(LIBRARY_PATH)),
     };
     let driver = gpus.volume.files()?;

@@ -14,6 +14,7 @@ use crate::docker::user::Image;
 use crate::docker::{Settings, image_links};
 use crate::error::Error;
 use crate::host::gpu::contents::{Contents, Files};
+use crate::host::gpu::volume::DriverFiles;
 
 /// The unit of a tar archive.
 const BLOCK: usize = 512;
@@ -22,8 +23,8 @@ const BLOCK: usize = 512;
 struct ImageFiles {
     container: Arc<Unstarted>,
     runtime: Handle,
-    /// Where the last name of a path leads. Most paths share their first names.
-    followed: RefCell<BTreeMap<PathBuf, PathBuf>>,
+    /// Where the last name of a path leads, if it exists. Most paths share their first names.
+    followed: RefCell<BTreeMap<PathBuf, Option<PathBuf>>>,
 }
 
 /// What `archive` has of its first entry, if that is a regular file.
@@ -42,15 +43,16 @@ fn first_file(mut archive: &[u8]) -> Option<&[u8]> {
 }
 
 impl ImageFiles {
-    fn follow(&self, path: PathBuf) -> io::Result<PathBuf> {
-        if let Some(real) = self.followed.borrow().get(&path) {
+    fn follow(&self, path: &Path) -> io::Result<Option<PathBuf>> {
+        if let Some(real) = self.followed.borrow().get(path) {
             return Ok(real.clone());
         }
 
-        let followed = image_links::follow(&self.container, &path);
+        let followed = image_links::follow(&self.container, path);
         let real = self.runtime.block_on(followed).map_err(io::Error::other)?;
-        let real = real.unwrap_or_else(|| path.clone());
-        self.followed.borrow_mut().insert(path, real.clone());
+        self.followed
+            .borrow_mut()
+            .insert(path.to_owned(), real.clone());
         Ok(real)
     }
 }
@@ -60,8 +62,12 @@ impl Files for ImageFiles {
         let mut names = path.iter().filter(|name| *name != "/");
         names.try_fold(PathBuf::from("/"), |real, name| match real.parent() {
             parent if name == ".." => Ok(parent.unwrap_or(&real).to_owned()),
-            _ => self.follow(real.join(name)),
+            _ => Ok(self.follow(&real.join(name))?.unwrap_or(real.join(name))),
         })
+    }
+
+    fn exists(&self, path: &Path) -> io::Result<bool> {
+        Ok(self.follow(path)?.is_some())
     }
 
     fn read(&self, path: &Path, limit: u64) -> io::Result<Option<Vec<u8>>> {
@@ -81,7 +87,7 @@ impl Files for ImageFiles {
 pub async fn contents(
     settings: &Arc<Settings>,
     image: &Image,
-    libraries: &[String],
+    driver: &DriverFiles,
     mounts: &[PathBuf],
 ) -> Result<Contents, Error> {
     let look = |container: Arc<Unstarted>| async move {
@@ -90,8 +96,8 @@ pub async fn contents(
             runtime: Handle::current(),
             followed: RefCell::default(),
         };
-        let (libraries, mounts) = (libraries.to_vec(), mounts.to_vec());
-        let work = move || Contents::of(&files, &libraries, &mounts);
+        let (driver, mounts) = (driver.clone(), mounts.to_vec());
+        let work = move || Contents::of(&files, &driver, &mounts);
         let contents = blocking::run_as("look", Dependency::Docker, work).await?;
 
         container.check_shown().await?;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::compatibility::{self, Library, Note};
 use super::loader_cache::{self, LoaderCache};
-use super::volume::{CUDA, MOUNT_POINT};
+use super::volume::{CUDA, DriverFiles, MOUNT_POINT};
 
 /// Programs run without `PATH` are looked for there.
 const PROGRAM_DIRECTORIES: [&str; 2] = ["/usr/bin", "/bin"];
@@ -15,23 +15,25 @@ pub trait Files {
     /// The path without links. It need not exist.
     fn resolve(&self, path: &Path) -> io::Result<PathBuf>;
 
+    /// Whether anything has that resolved path.
+    fn exists(&self, path: &Path) -> io::Result<bool>;
+
     /// At most `limit` bytes from the start of a regular file, which has that resolved path.
     fn read(&self, path: &Path, limit: u64) -> io::Result<Option<Vec<u8>>>;
 }
 
-/// What matters about an image and a task's mounts. All directories are real paths.
+/// What matters about an image and a task's mounts. All paths are resolved.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Contents {
     /// Where [`MOUNT_POINT`] leads.
     pub mount_point: PathBuf,
-    /// Where the loader looks without a cache and without variables.
-    pub library_directories: Vec<PathBuf>,
-    /// Where programs are found without the image's `PATH`.
-    pub program_directories: Vec<PathBuf>,
+    /// Whether the image has something of its own there.
+    pub has_mount_point: bool,
+    /// The paths at which programs look for each of the driver's files, by its name. The loader's
+    /// cache can lead to a stub, or to the library of another driver.
+    pub places: Vec<(String, PathBuf)>,
     /// The loader's cache.
     pub cache: Option<LoaderCache>,
-    /// The image's own files for names of the driver, by name, to which that cache leads.
-    pub rivals: Vec<(String, PathBuf)>,
     /// Its library for forward compatibility.
     pub compatibility: Option<Library>,
     /// Where the task mounts something.
@@ -52,12 +54,11 @@ fn in_usr(path: &Path) -> PathBuf {
 fn library_directory(files: &dyn Files) -> io::Result<PathBuf> {
     let candidates = system_directories().map(|path| [in_usr(&path), path]);
     for directory in candidates.as_flattened() {
-        let library = files.resolve(&directory.join("libc.so.6"))?;
-        if files.read(&library, 1)?.is_some() {
-            return files.resolve(directory);
+        if files.exists(&files.resolve(&directory.join("libc.so.6"))?)? {
+            return Ok(directory.clone());
         }
     }
-    files.resolve(Path::new("/usr/lib"))
+    Ok("/usr/lib".into())
 }
 
 fn cache(files: &dyn Files) -> io::Result<Option<LoaderCache>> {
@@ -81,15 +82,39 @@ fn compatibility(files: &dyn Files) -> io::Result<Option<Library>> {
     }))
 }
 
+/// Each name in each directory.
+fn places<'a>(
+    names: impl Iterator<Item = &'a String>,
+    directories: &[impl AsRef<Path>],
+) -> Vec<(String, PathBuf)> {
+    let paths = |name: &'a String| {
+        let each = directories.iter();
+        each.map(move |directory| (name.clone(), directory.as_ref().join(name)))
+    };
+    names.flat_map(paths).collect()
+}
+
+/// A link of the image may lead to an unrelated file, such as `/bin/true`, which must stay.
+fn is_place_for(name: &str, real: &Path) -> bool {
+    let found = real.file_name().unwrap_or_default().to_string_lossy();
+    found == name || (name.starts_with("lib") && found.starts_with("lib"))
+}
+
 impl Contents {
-    /// `libraries` are the names of the driver's, and `mounts` the task's paths.
-    pub fn of(files: &dyn Files, libraries: &[String], mounts: &[PathBuf]) -> io::Result<Contents> {
+    /// `mounts` are the task's paths.
+    pub fn of(files: &dyn Files, driver: &DriverFiles, mounts: &[PathBuf]) -> io::Result<Contents> {
         let cache = cache(files)?;
-        let mut rivals = Vec::new();
-        for name in libraries {
-            if let Some(path) = cache.as_ref().and_then(|cache| cache.find(name)) {
-                rivals.push((name.clone(), files.resolve(path)?));
-            }
+        let cached = driver.libraries.keys().filter_map(|name| {
+            let path = cache.as_ref()?.find(name)?;
+            Some((name.clone(), path.to_owned()))
+        });
+        let libraries = places(driver.libraries.keys(), &[library_directory(files)?]);
+        let programs = places(driver.programs.keys(), &PROGRAM_DIRECTORIES);
+
+        let mut places = Vec::new();
+        for (name, path) in libraries.into_iter().chain(programs).chain(cached) {
+            let real = files.resolve(&path)?;
+            places.extend(is_place_for(&name, &real).then_some((name, real)));
         }
 
         // A task may mount a library at a path that is a link in the image, so both paths count.
@@ -98,13 +123,12 @@ impl Contents {
             all_mounts.push(files.resolve(path)?);
         }
 
-        let programs = PROGRAM_DIRECTORIES.map(|path| files.resolve(Path::new(path)));
+        let mount_point = files.resolve(Path::new(MOUNT_POINT))?;
         Ok(Contents {
-            mount_point: files.resolve(Path::new(MOUNT_POINT))?,
-            library_directories: vec![library_directory(files)?],
-            program_directories: programs.into_iter().collect::<io::Result<_>>()?,
+            has_mount_point: files.exists(&mount_point)?,
+            mount_point,
+            places,
             cache,
-            rivals,
             compatibility: compatibility(files)?,
             mounts: all_mounts,
         })
@@ -112,12 +136,14 @@ impl Contents {
 
     /// For an image that cannot be read: the directories of all systems, on which `/lib` may be a
     /// link to `/usr/lib`.
-    pub fn assumed(mounts: &[PathBuf]) -> Contents {
+    pub fn assumed(driver: &DriverFiles, mounts: &[PathBuf]) -> Contents {
+        let directories = system_directories().map(|path| in_usr(&path));
+        let libraries = places(driver.libraries.keys(), &directories);
+        let programs = places(driver.programs.keys(), &PROGRAM_DIRECTORIES[..1]);
         let mounts = mounts.iter().flat_map(|path| [path.clone(), in_usr(path)]);
         Contents {
             mount_point: MOUNT_POINT.into(),
-            library_directories: system_directories().map(|path| in_usr(&path)).into(),
-            program_directories: vec![PROGRAM_DIRECTORIES[0].into()],
+            places: [libraries, programs].concat(),
             mounts: mounts.collect(),
             ..Contents::default()
         }

@@ -1,5 +1,7 @@
 //! What an image says about the driver, and the variables with which its programs find it.
 
+use launch::environment::DEFAULT_PATH;
+
 use super::compatibility::{DIRECTORY as COMPATIBILITY, Order};
 use super::volume::MOUNT_POINT;
 
@@ -9,7 +11,6 @@ pub const LABEL: &str = "com.nvidia.volumes.needed";
 pub const VARIABLE: &str = "NVIDIA_VISIBLE_DEVICES";
 /// The loader's search path.
 pub const LIBRARY_PATH: &str = "LD_LIBRARY_PATH";
-const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// The relevant parts of an image's configuration.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -46,7 +47,14 @@ impl ImageConfig {
     }
 
     fn extended<'a>(&'a self, name: &str, default: &'a str, added: &[&'a str]) -> Vec<&'a str> {
-        let mut all = stout::strings::tokenize(self.variable(name).unwrap_or(default), ":");
+        // An empty element means the working directory. Apache Mesos drops it for images that ask.
+        let value = self.variable(name).unwrap_or(default);
+        let keeps_empty = !self.asks_for_driver() && !value.is_empty();
+        let mut all = Vec::from_iter(
+            value
+                .split(':')
+                .filter(|one| keeps_empty || !one.is_empty()),
+        );
         for directory in added {
             if !all.contains(directory) {
                 all.push(directory);
@@ -116,6 +124,12 @@ mod tests {
             image.library_path(Order::Last),
             "/usr/local/nvidia/lib64:/opt:/usr/local/nvidia/lib:/usr/local/cuda/compat"
         );
+    }
+
+    #[test]
+    fn a_plain_image_keeps_the_working_directory_in_its_path() {
+        let plain = image(&["LD_LIBRARY_PATH=:/opt"], false);
+        assert!(plain.library_path(Order::Last).starts_with(":/opt:/usr/"));
     }
 
     #[test]

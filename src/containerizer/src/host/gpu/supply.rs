@@ -3,7 +3,7 @@
 //!
 //! The whole copy goes to [`MOUNT_POINT`](super::volume::MOUNT_POINT), where CUDA images expect it.
 //! Variables lead there, but a task can replace them, and `sudo` and sshd drop them. So each
-//! library and program is also mounted where the image's system looks without variables.
+//! library and program is also put where the image's system looks without variables.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -22,11 +22,16 @@ pub struct Request<'a> {
     pub contents: &'a Contents,
     /// The brand of each GPU that it can open.
     pub brands: &'a [Option<u32>],
+    /// Whether it has a GPU, or can get one later.
+    pub may_use_gpus: bool,
     /// Whether Nvidia's runtime for Docker will mount the driver.
     pub has_runtime: bool,
-    /// Whether the operator gives it a [`LIBRARY_PATH`].
+    /// Whether it may get a [`LIBRARY_PATH`] that one from the agent would replace.
     pub inherits_library_path: bool,
 }
+
+/// Names and values.
+pub type Variables = Vec<(&'static str, String)>;
 
 /// What it gets.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +41,7 @@ pub struct Supply {
     /// The file of the copy for each path in the container.
     pub files: BTreeMap<PathBuf, PathBuf>,
     /// The task's own variables override them.
-    pub variables: Vec<(&'static str, String)>,
+    pub variables: Variables,
     /// The place of the image's libraries for forward compatibility.
     pub order: Order,
 }
@@ -55,15 +60,18 @@ impl Contents {
         self.mounts.iter().any(|mount| path.starts_with(mount))
     }
 
-    /// Whether one of the driver's files may be mounted at `path`.
-    pub fn is_free(&self, path: &Path) -> bool {
-        !self.is_in_volume(path) && !path.starts_with(&self.mount_point)
+    /// Whether the task mounts something where the copy's libraries would be.
+    fn has_driver_volume(&self) -> bool {
+        let paths = ["", "lib", "lib64"].map(|name| self.mount_point.join(name));
+        self.mounts.iter().any(|mount| paths.contains(mount))
     }
 
-    /// Whether the task mounts something where the copy would be.
-    pub fn has_driver_volume(&self) -> bool {
-        let mut mounts = self.mounts.iter();
-        mounts.any(|mount| mount.starts_with(&self.mount_point))
+    /// Whether the copy would hide files of the image or of the task, or be inside a volume.
+    fn uses_mount_point(&self) -> bool {
+        let is_below = |mount: &PathBuf| mount.starts_with(&self.mount_point);
+        self.has_mount_point
+            || self.is_in_volume(&self.mount_point)
+            || self.mounts.iter().any(is_below)
     }
 
     fn has_own_driver(&self) -> bool {
@@ -80,29 +88,20 @@ fn system_files(
     driver: &DriverFiles,
     order: Order,
 ) -> BTreeMap<PathBuf, PathBuf> {
-    let mut files = BTreeMap::new();
-    for (directories, sources) in [
-        (&contents.library_directories, &driver.libraries),
-        (&contents.program_directories, &driver.programs),
-    ] {
-        for directory in directories {
-            let each = sources.iter();
-            files.extend(each.map(|(name, source)| (directory.join(name), source.clone())));
-        }
-    }
-
-    // The loader prefers what its cache lists, such as a stub or another driver's library.
     let usable = contents.compatibility.as_ref();
     let usable = usable.filter(|_| order != Order::Last);
-    for (name, path) in &contents.rivals {
-        let stays = usable.is_some_and(|library| path.starts_with(&library.directory));
-        if let Some(source) = driver.libraries.get(name).filter(|_| !stays) {
-            files.insert(path.clone(), source.clone());
-        }
-    }
+    let is_free = |path: &Path| {
+        !contents.is_in_volume(path)
+            && !path.starts_with(&contents.mount_point)
+            && !usable.is_some_and(|library| path.starts_with(&library.directory))
+    };
 
-    files.retain(|path, _| contents.is_free(path));
-    files
+    let places = contents.places.iter().filter(|(_, path)| is_free(path));
+    let files = places.filter_map(|(name, path)| {
+        let source = driver.libraries.get(name).or(driver.programs.get(name))?;
+        Some((path.clone(), source.clone()))
+    });
+    files.collect()
 }
 
 /// For an image that does not decline the driver.
@@ -125,7 +124,7 @@ pub fn plan(request: Request<'_>, driver: &DriverFiles) -> Result<Supply, NoCuda
             (LIBRARY_PATH, image.library_path(order)),
         ];
         (!contents.has_driver_volume(), paths)
-    } else if has_other_driver || contents.is_in_volume(&contents.mount_point) {
+    } else if has_other_driver || contents.uses_mount_point() {
         (false, Vec::new())
     } else if request.inherits_library_path {
         // An executor may find libmesos.so by it.
@@ -135,7 +134,8 @@ pub fn plan(request: Request<'_>, driver: &DriverFiles) -> Result<Supply, NoCuda
         (true, vec![(LIBRARY_PATH, image.library_path(order))])
     };
 
-    let files = (!has_other_driver).then(|| system_files(contents, driver, order));
+    let has_files = request.may_use_gpus && !has_other_driver;
+    let files = has_files.then(|| system_files(contents, driver, order));
     Ok(Supply {
         directory: has_directory.then(|| contents.mount_point.clone()),
         files: files.unwrap_or_default(),
@@ -161,8 +161,10 @@ mod tests {
     fn contents(mounts: &[&str]) -> Contents {
         Contents {
             mount_point: "/usr/local/nvidia".into(),
-            library_directories: vec!["/usr/lib".into()],
-            program_directories: vec!["/usr/bin".into()],
+            places: vec![
+                (CUDA.to_owned(), "/usr/lib/libcuda.so.1".into()),
+                ("nvidia-smi".to_owned(), "/usr/bin/nvidia-smi".into()),
+            ],
             mounts: mounts.iter().map(PathBuf::from).collect(),
             ..Contents::default()
         }
@@ -173,6 +175,7 @@ mod tests {
             image,
             contents,
             brands: &[Some(2)],
+            may_use_gpus: true,
             has_runtime: false,
             inherits_library_path: false,
         }
@@ -209,13 +212,18 @@ mod tests {
         assert_eq!(targets(false, &library), "");
         assert_eq!(targets(true, &library), "/usr/local/nvidia");
         assert_eq!(targets(true, &contents(&["/usr/local/nvidia/"])), "");
+        assert_eq!(targets(true, &contents(&["/usr/local/nvidia/lib64"])), "");
+        assert_eq!(
+            targets(true, &contents(&["/usr/local/nvidia/bin"])),
+            targets(true, &contents(&[]))
+        );
     }
 
     #[test]
     fn a_library_in_the_images_cache_is_covered_unless_it_may_be_needed() {
         for (version, is_covered) in [("530.1", true), ("590.1", false)] {
             let contents = Contents {
-                rivals: vec![(CUDA.to_owned(), "/compat/libcuda".into())],
+                places: vec![(CUDA.to_owned(), "/compat/libcuda".into())],
                 compatibility: Some(Library {
                     directory: "/compat".into(),
                     version: version.to_owned(),

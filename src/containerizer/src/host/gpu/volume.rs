@@ -46,10 +46,12 @@ pub struct DriverVolume {
     nvml: Option<PathBuf>,
     copying: Mutex<()>,
     files: OnceLock<DriverFiles>,
+    /// Of the last attempt.
+    error: Mutex<Option<String>>,
 }
 
 /// A finished copy.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct DriverFiles {
     /// Where it is on the host.
     pub directory: PathBuf,
@@ -70,6 +72,7 @@ impl DriverVolume {
             nvml,
             copying: Mutex::new(()),
             files: OnceLock::new(),
+            error: Mutex::new(None),
         }
     }
 
@@ -77,6 +80,14 @@ impl DriverVolume {
     pub fn lacks_cuda(&self) -> bool {
         let files = self.files.get();
         files.is_some_and(|files| !files.libraries.contains_key(CUDA))
+    }
+
+    /// Why the last attempt has not finished the copy.
+    pub fn error(&self) -> Option<String> {
+        self.error
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     /// Whether the host has no [`CUDA`] to copy. Blocks.
@@ -95,6 +106,20 @@ impl DriverVolume {
         searched.any(|one| one == directory).then_some(directory)
     }
 
+    /// One of the driver's programs on the host.
+    pub fn program(&self, name: &str) -> Option<PathBuf> {
+        let beside = || {
+            Some(
+                self.nvml
+                    .as_ref()?
+                    .parent()?
+                    .with_file_name("bin")
+                    .join(name),
+            )
+        };
+        find_program(name).or_else(|| beside().filter(|path| path.is_file()))
+    }
+
     /// Makes the copy unless an earlier call did. Blocks.
     pub fn files(&self) -> Result<&DriverFiles, String> {
         let _copying = self.copying.lock().unwrap_or_else(PoisonError::into_inner);
@@ -108,15 +133,16 @@ impl DriverVolume {
                 self.directory.display(),
                 stout::strerror(&error)
             )
-        })?;
-        Ok(self.files.get_or_init(|| files))
+        });
+        *self.error.lock().unwrap_or_else(PoisonError::into_inner) = files.as_ref().err().cloned();
+        files.map(|files| self.files.get_or_init(|| files))
     }
 
     fn list(&self) -> io::Result<DriverFiles> {
         let mut libraries = entries(&self.directory.join("lib64"))?;
         let links = libraries
             .iter()
-            .filter(|(name, file)| !file.ends_with(name));
+            .filter(|(name, file)| !file.ends_with(name) && is_soname(name));
         let linked: Vec<PathBuf> = links.map(|(_, file)| file.clone()).collect();
         libraries.retain(|name, file| {
             let has_other_name = file.ends_with(name) && linked.contains(file) && name != CUDA;
@@ -151,10 +177,8 @@ impl DriverVolume {
             create_directory(&self.directory.join(name))?;
         }
 
-        let beside = self.nvml.as_deref().and_then(Path::parent);
         for name in PROGRAMS {
-            let of_driver = || Some(beside?.join("../bin").join(name)).filter(|one| one.is_file());
-            if let Some(program) = find_program(name).or_else(of_driver) {
+            if let Some(program) = self.program(name) {
                 copy(&program, &self.directory.join("bin").join(name))?;
             }
         }
@@ -203,9 +227,10 @@ impl DriverVolume {
         if !belongs_to_driver(&file_name, &self.version) {
             return Ok(());
         }
-        let directory = self
-            .directory
-            .join(if is_32_bit(file)? { "lib" } else { "lib64" });
+        let Some(directory) = directory_for(file)? else {
+            return Ok(());
+        };
+        let directory = self.directory.join(directory);
         copy(file, &directory.join(&*file_name))?;
         // Indirect rendering looks for the GLX library under a second name.
         for name in [name, &name.replace("libGLX_nvidia", "libGLX_indirect")] {
@@ -281,11 +306,15 @@ pub fn libraries(cache: &str) -> impl Iterator<Item = (&str, &Path)> {
     })
 }
 
-/// Reads the class from the ELF header.
-fn is_32_bit(library: &Path) -> io::Result<bool> {
-    let mut header = [0; 5];
-    File::open(library)?.read_exact(&mut header)?;
-    Ok(header == *b"\x7fELF\x01")
+/// By the class in the ELF header. `None` for a file that is no library.
+fn directory_for(library: &Path) -> io::Result<Option<&'static str>> {
+    let mut header = Vec::new();
+    File::open(library)?.take(5).read_to_end(&mut header)?;
+    Ok(match &header[..] {
+        b"\x7fELF\x01" => Some("lib"),
+        b"\x7fELF\x02" => Some("lib64"),
+        _ => None,
+    })
 }
 
 /// Tasks of all users must be able to read it, whatever the agent's umask is.

@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use launch::container::system_files::copy_device;
+use launch::environment::DEFAULT_PATH;
 use proto::mesos::Environment;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerMountInfo};
 
@@ -12,7 +13,7 @@ use super::root::Root;
 use crate::error::Error;
 use crate::host::gpu::contents::Contents;
 use crate::host::gpu::image::{ImageConfig, LABEL, LIBRARY_PATH};
-use crate::host::gpu::supply::{self, Request};
+use crate::host::gpu::supply::{self, Request, Variables};
 use crate::host::gpu::{Card, Gpus, nodes, task_mounts};
 use crate::isolators::rootfs::{bind, make_devices_directory, within};
 use crate::steps::launch_info::variable;
@@ -50,7 +51,11 @@ fn image_config(config: &ContainerConfig) -> ImageConfig {
 pub fn launch_info(gpus: &Gpus, container: &Container<'_>) -> Result<ContainerLaunchInfo, Error> {
     let config = container.config;
     let Some(rootfs) = config.rootfs.as_deref().map(Path::new) else {
-        return Ok(without_image(gpus, container));
+        let mut info = ContainerLaunchInfo::default();
+        if container.may_use_gpus() {
+            set_variables(&mut info, config, &host_variables(gpus));
+        }
+        return Ok(info);
     };
     let mut info = ContainerLaunchInfo {
         mounts: device_mounts(rootfs, &container.devices.join("gpu"))?,
@@ -62,39 +67,62 @@ pub fn launch_info(gpus: &Gpus, container: &Container<'_>) -> Result<ContainerLa
         return Ok(info);
     }
 
+    match add_driver(gpus, container, &image, rootfs) {
+        Ok((mounts, variables)) => {
+            info.mounts.extend(mounts);
+            set_variables(&mut info, config, &variables);
+        }
+        // Most executors never get a GPU, so they must not fail for the driver's sake.
+        Err(error) if container.cards.is_empty() && !image.asks_for_driver() => {
+            tracing::warn!("Later tasks of an executor will have no Nvidia driver: {error}");
+        }
+        Err(error) => return Err(error),
+    }
+    Ok(info)
+}
+
+fn add_driver(
+    gpus: &Gpus,
+    container: &Container<'_>,
+    image: &ImageConfig,
+    rootfs: &Path,
+) -> Result<(Vec<ContainerMountInfo>, Variables), Error> {
     let (root, driver) = (Root(rootfs), gpus.volume.files()?);
-    let libraries = Vec::from_iter(driver.libraries.keys().cloned());
     let failed = |error| Error::io("Failed to add the Nvidia driver to the image", &error);
-    let mounts = task_mounts::of(config, container.sandbox);
-    let contents = Contents::of(&root, &libraries, &mounts).map_err(failed)?;
+    let mounts = task_mounts::of(container.config, container.sandbox);
+    let contents = Contents::of(&root, driver, &mounts).map_err(failed)?;
     let request = Request {
-        image: &image,
+        image,
         contents: &contents,
         brands: &Vec::from_iter(container.cards.iter().map(|card| card.brand)),
+        may_use_gpus: container.may_use_gpus(),
         has_runtime: false,
-        inherits_library_path: gpus.executors_have_library_path,
+        inherits_library_path: gpus.executors_have(LIBRARY_PATH),
     };
     let supply = supply::plan(request, driver).map_err(|error| error.to_string())?;
 
     let scratch = container.devices.join("driver");
     let added = root.add(&supply, &contents, driver, &scratch);
-    info.mounts.extend(added.map_err(failed)?);
-
-    set_variables(&mut info, config, &supply.variables);
-    Ok(info)
+    Ok((added.map_err(failed)?, supply.variables))
 }
 
-/// Executors do not inherit the variable by which the agent may have found the driver.
-fn without_image(gpus: &Gpus, container: &Container<'_>) -> ContainerLaunchInfo {
-    let mut info = ContainerLaunchInfo::default();
-    if container.may_use_gpus()
-        && !gpus.executors_have_library_path
-        && let Some(directory) = gpus.volume.directory_in_variable()
-    {
-        let variables = [(LIBRARY_PATH, directory.display().to_string())];
-        set_variables(&mut info, container.config, &variables);
-    }
-    info
+/// Executors do not inherit the variables by which the agent may have found the driver.
+fn host_variables(gpus: &Gpus) -> Variables {
+    let libraries = gpus.volume.directory_in_variable();
+    let libraries = libraries.map(|directory| (LIBRARY_PATH, directory.display().to_string()));
+
+    let program = gpus.volume.program("nvidia-smi");
+    let is_usual =
+        |directory: &Path| std::env::split_paths(DEFAULT_PATH).any(|one| one == directory);
+    let programs = program
+        .as_deref()
+        .and_then(Path::parent)
+        .filter(|one| !is_usual(one));
+    let programs =
+        programs.map(|directory| ("PATH", format!("{DEFAULT_PATH}:{}", directory.display())));
+
+    let all = libraries.into_iter().chain(programs);
+    all.filter(|(name, _)| !gpus.executors_have(name)).collect()
 }
 
 fn set_variables(

@@ -2,7 +2,6 @@
 //!
 //! No process of the container runs yet, so a resolved path stays free of links.
 
-use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
@@ -36,6 +35,13 @@ impl Files for Root<'_> {
         Ok(Path::new("/").join(real.strip_prefix(self.0).map_err(io::Error::other)?))
     }
 
+    fn exists(&self, path: &Path) -> io::Result<bool> {
+        match Held::trusted(self.0)?.find(relative(path)) {
+            Err(error) if !is_absence(&error) => Err(error),
+            found => Ok(found.is_ok()),
+        }
+    }
+
     fn read(&self, path: &Path, limit: u64) -> io::Result<Option<Vec<u8>>> {
         let file = match Held::trusted(self.0)?.find(relative(path)) {
             Ok(found) if found.metadata()?.is_file() => found.read()?,
@@ -53,13 +59,19 @@ fn is_absence(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
 }
 
-/// Never writes through the old file, which the image's store may share.
-fn replace(root: &Held, path: &Path, content: &[u8]) -> io::Result<()> {
+/// Makes room for a new file. The image's store may share the old one, so nothing writes to that.
+fn clear(root: &Held, path: &Path) -> io::Result<()> {
     root.make_directories(path.parent().unwrap_or(path))?;
     match root.remove(path) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
-        _ => root.create(path, 0o644)?.write_all(content),
+        _ => Ok(()),
     }
+}
+
+/// The path that a file of the copy has once that is mounted at `directory`.
+fn mounted_path(directory: &Path, file: &Path) -> PathBuf {
+    let names = Vec::from_iter(file.iter().rev().take(2));
+    directory.join(PathBuf::from_iter(names.into_iter().rev()))
 }
 
 impl Root<'_> {
@@ -72,14 +84,12 @@ impl Root<'_> {
         driver: &DriverFiles,
     ) -> io::Result<Vec<(PathBuf, Vec<u8>)>> {
         let (mut cache, mut files) = (contents.cache.clone(), Vec::new());
-        for directory in &contents.library_directories {
-            for name in driver.libraries.keys() {
-                let path = directory.join(name);
-                if let Some(cache) = cache.as_mut().filter(|cache| cache.find(name).is_none())
-                    && supply.files.contains_key(&path)
-                {
-                    cache.set(name, &path);
-                }
+        for (name, path) in &contents.places {
+            if let Some(cache) = cache.as_mut().filter(|cache| cache.find(name).is_none())
+                && driver.libraries.contains_key(name)
+                && supply.files.contains_key(path)
+            {
+                cache.set(name, path);
             }
         }
 
@@ -103,7 +113,7 @@ impl Root<'_> {
         Ok(files)
     }
 
-    /// Creates the mount points and the loader's files, and returns the mounts. A read-only root
+    /// Creates the links, the mount points and the loader's files, and returns the mounts. A read-only root
     /// gets them through an overlay, whose files are in `scratch`.
     pub fn add(
         &self,
@@ -112,21 +122,9 @@ impl Root<'_> {
         driver: &DriverFiles,
         scratch: &Path,
     ) -> io::Result<Vec<ContainerMountInfo>> {
-        let mut sources = BTreeMap::new();
-        for (target, source) in &supply.files {
-            sources.insert(self.resolve(target)?, source);
-        }
-        sources.retain(|target, _| contents.is_free(target));
-
-        let has_files = !sources.is_empty();
+        let has_files = !supply.files.is_empty();
         let loader_files = has_files.then(|| self.loader_files(supply, contents, driver));
         let loader_files = loader_files.transpose()?.unwrap_or_default();
-        sources.extend(
-            supply
-                .directory
-                .clone()
-                .map(|path| (path, &driver.directory)),
-        );
 
         let _umask = crate::files::umask::Scope::usual();
         let is_read_only = statvfs(self.0)?.flags().contains(FsFlags::ST_RDONLY);
@@ -135,13 +133,27 @@ impl Root<'_> {
         let root = Held::trusted(writable)?;
 
         let mut added = Vec::new();
-        for (target, source) in sources {
-            root.make_mount_point(relative(&target), *source == driver.directory)?;
+        let mut mount = |source: &Path, target: &Path, is_directory| {
             let flags = libc::MS_RDONLY | libc::MS_REC;
-            added.push(bind(source, &self.0.join(relative(&target)), flags));
+            added.push(bind(source, &self.0.join(relative(target)), flags));
+            root.make_mount_point(relative(target), is_directory)
+                .map(drop)
+        };
+        if let Some(directory) = &supply.directory {
+            mount(&driver.directory, directory, true)?;
+
+            // A package manager can replace a link, but fails on a mount.
+            for (target, source) in &supply.files {
+                clear(&root, relative(target))?;
+                root.link(relative(target), &mounted_path(directory, source))?;
+            }
+        } else {
+            let mut files = supply.files.iter();
+            files.try_for_each(|(target, source)| mount(source, target, false))?;
         }
         for (path, content) in loader_files {
-            replace(&root, relative(&path), &content)?;
+            clear(&root, relative(&path))?;
+            root.create(relative(&path), 0o644)?.write_all(&content)?;
         }
 
         if is_read_only {
