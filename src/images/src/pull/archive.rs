@@ -1,13 +1,15 @@
-//! Pulls from a directory of archives that `docker save` or `podman save` wrote: `<directory>/<name>.tar`.
+//! Pulls from a directory of archives that `docker load` accepts: `<directory>/<name>.tar`.
 //!
 //! Upstream: `src/slave/containerizer/mesos/provisioner/docker/image_tar_puller.cpp`.
 
 mod contents;
+mod identity;
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use proto::mesos::internal::slave::docker::Image;
@@ -17,11 +19,12 @@ use crate::host::Access;
 use crate::pull::hdfs;
 use crate::pull::progress::Transfer;
 use crate::pull::{Pull, Tasks};
-use crate::remote::{digest, limits};
+use crate::remote::limits;
 use crate::store::layer;
 use crate::unpack::install::Source;
 use crate::{reference, unpack};
-use contents::{Contents, SavedLayer};
+use contents::Contents;
+use identity::SavedLayer;
 
 /// Reports the progress of a program that writes to the staging directory, so that no launch adopts one that hangs.
 async fn report_growth(pull: &Pull) -> Infallible {
@@ -99,20 +102,24 @@ pub async fn fetch(pull: &Arc<Pull>) -> Result<Image, Error> {
         })
         .await??;
 
-    let layer_ids =
-        layer::without_repeats(saved.layers.iter().map(|layer| layer.id.clone()).collect());
-    limits::check_layers(layer_ids.len(), pull.context.max_layers)?;
-    pull.progress.expect_layers(saved.layers.len(), None);
-    let mut tasks = Tasks::default();
-    for layer in saved.layers {
-        pull.pin(&layer.id);
-        if pull.context.layers.is_whole(&layer.id).await? {
-            pull.progress.note_unpacked();
-        } else {
-            tasks.spawn(host, install(Arc::clone(pull), directory.clone(), layer));
-        }
+    // Of a file that is listed twice, only the upper use has an effect.
+    let (mut layers, mut seen) = (saved.layers, BTreeSet::new());
+    layers.reverse();
+    layers.retain(|layer| seen.insert(layer.path.clone()));
+    layers.reverse();
+    limits::check_layers(layers.len(), pull.context.max_layers)?;
+    pull.progress.expect_layers(layers.len(), None);
+
+    let (mut tasks, mut ids) = (Tasks::default(), Vec::new());
+    for layer in layers {
+        let id = Arc::new(OnceLock::new());
+        ids.push(Arc::clone(&id));
+        tasks.spawn(host, store(Arc::clone(pull), directory.clone(), layer, id));
     }
     tasks.finish().await?;
+
+    let ids = ids.iter().filter_map(|id| id.get().cloned());
+    let layer_ids = layer::without_repeats(ids.collect());
     let mut image = Image {
         reference: pull.reference.clone(),
         layer_ids,
@@ -125,24 +132,33 @@ pub async fn fetch(pull: &Arc<Pull>) -> Result<Image, Error> {
     Ok(image)
 }
 
-async fn install(pull: Arc<Pull>, directory: PathBuf, layer: SavedLayer) -> Result<(), Error> {
-    let SavedLayer { id, path, metadata } = layer;
-    // IDs of the oldest format are not digests.
-    let expected = id.contains(':').then(|| id.clone());
-    let verify = move |directory: &Path| {
-        let file = Contents(directory).find(&path)?;
-        expected
-            .map_or(Ok(()), |expected| digest::verify(&file, &expected))
-            .map(|()| file)
+/// Sets `id`, and unpacks the layer unless the store has it.
+async fn store(
+    pull: Arc<Pull>,
+    directory: PathBuf,
+    layer: SavedLayer,
+    id: Arc<OnceLock<String>>,
+) -> Result<(), Error> {
+    let metadata = layer.metadata.clone();
+    let identify = move |directory: &Path| {
+        let file = Contents(directory).find(&layer.path)?;
+        layer.id(&file).map(|found| (file, found))
     };
-    let archive = pull
+    let (archive, found) = pull
         .host()
-        .access(Access::Bulk, &directory, verify)
+        .access(Access::Bulk, &directory, identify)
         .await??;
+
+    let id = id.get_or_init(|| found);
+    pull.pin(id);
+    if pull.context.layers.is_whole(id).await? {
+        pull.progress.note_unpacked();
+        return Ok(());
+    }
     let source = Source {
         archive,
         owner: pull.clone(),
         metadata,
     };
-    pull.install(&id, source).await
+    pull.install(id, source).await
 }

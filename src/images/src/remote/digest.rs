@@ -23,13 +23,26 @@ impl Hasher {
         }
     }
 
+    pub fn sha256() -> Hasher {
+        Hasher::Sha256(Sha256::new())
+    }
+
+    /// The digest, with its algorithm.
+    pub fn finish(self) -> String {
+        match self {
+            Hasher::Sha256(hasher) => format!("sha256:{}", hex::encode(hasher.finalize())),
+            Hasher::Sha512(hasher) => format!("sha512:{}", hex::encode(hasher.finalize())),
+        }
+    }
+
+    /// The digest of a whole file. Blocks.
+    pub fn read(mut self, path: &Path) -> io::Result<String> {
+        io::copy(&mut BufReader::with_capacity(1 << 16, File::open(path)?), &mut self)?;
+        Ok(self.finish())
+    }
+
     pub fn verify(self, digest: &str) -> Result<(), String> {
-        let found = match self {
-            Hasher::Sha256(hasher) => hex::encode(hasher.finalize()),
-            Hasher::Sha512(hasher) => hex::encode(hasher.finalize()),
-        };
-        let expected = digest.split_once(':').map(|(_, hex)| hex).unwrap_or_default();
-        if found == expected { Ok(()) } else { Err(format!("What was received for '{digest}' has another digest: {found}")) }
+        compare(&self.finish(), digest)
     }
 
     fn update(&mut self, bytes: &[u8]) {
@@ -51,12 +64,15 @@ impl Write for Hasher {
     }
 }
 
+fn compare(found: &str, digest: &str) -> Result<(), String> {
+    let hex = found.split_once(':').map(|(_, hex)| hex).unwrap_or_default();
+    if found == digest { Ok(()) } else { Err(format!("What was received for '{digest}' has another digest: {hex}")) }
+}
+
 /// Reads the whole file. Blocks.
 pub fn verify(path: &Path, digest: &str) -> Result<(), String> {
-    let mut hasher = Hasher::new(digest)?;
-    let read = File::open(path).and_then(|file| io::copy(&mut BufReader::with_capacity(1 << 16, file), &mut hasher));
-    read.map_err(|error| format!("Failed to read blob '{digest}': {}", stout::strerror(&error)))?;
-    hasher.verify(digest)
+    let found = Hasher::new(digest)?.read(path);
+    compare(&found.map_err(|error| format!("Failed to read blob '{digest}': {}", stout::strerror(&error)))?, digest)
 }
 
 pub fn verify_bytes(bytes: &[u8], digest: &str) -> Result<(), String> {

@@ -3,8 +3,8 @@
 //! | Index | Written by | Layers |
 //! |---|---|---|
 //! | `repositories` | Docker up to 24, Podman | `<id>/layer.tar`, and `<id>/json`, which names the layer below |
-//! | `manifest.json` | Later releases of Docker | By digest |
-//! | `index.json` | Podman's `oci-archive` | By digest |
+//! | `manifest.json` | Later releases of Docker, Jib, crane, Nix, Bazel | At any path |
+//! | `index.json` | Podman's `oci-archive` | `blobs/<algorithm>/<hex>` |
 //!
 //! Apache Mesos reads only the first.
 
@@ -14,10 +14,10 @@ use guards::Held;
 use proto::docker::spec::ImageReference;
 use proto::json::Value;
 
+use super::identity::SavedLayer;
 use crate::remote::digest;
 use crate::remote::manifest::{self, is_plain, items, member, text};
 use crate::remote::request::read_short;
-use crate::unpack::install::Metadata;
 
 /// Annotations with a full name, or only a tag.
 const NAME_ANNOTATIONS: [&str; 2] = [
@@ -28,15 +28,8 @@ const NAME_ANNOTATIONS: [&str; 2] = [
 pub struct SavedImage {
     /// The lowest first.
     pub layers: Vec<SavedLayer>,
-    /// Digest and verified content.
+    /// Digest and content.
     pub config: Option<(String, Vec<u8>)>,
-}
-
-pub struct SavedLayer {
-    pub id: String,
-    /// Of its archive, for [`Contents::find`].
-    pub path: String,
-    pub metadata: Metadata,
 }
 
 /// The directory into which an archive was unpacked.
@@ -69,38 +62,33 @@ fn choose<'a>(
         .map(|(_, value)| *value)
 }
 
-/// A file of the archive that is named after its digest.
-struct Blob {
-    path: String,
-    digest: String,
+fn blob_path(digest: &str) -> String {
+    format!("blobs/{}", digest.replacen(':', "/", 1))
 }
 
-impl Blob {
-    fn with_digest(digest: String) -> Blob {
-        Blob {
-            path: format!("blobs/{}", digest.replacen(':', "/", 1)),
-            digest,
-        }
-    }
+/// A member of an entry in `manifest.json`. Docker ignores the case of these keys, and old releases
+/// of Jib write `repoTags`.
+fn field<'a>(image: &'a Value, name: &str) -> Option<&'a Value> {
+    let Value::Object(members) = image else {
+        return None;
+    };
+    let found = members
+        .iter()
+        .find(|(key, _)| key.eq_ignore_ascii_case(name));
+    found.map(|(_, value)| value)
+}
 
-    /// From a path in `manifest.json`.
-    fn at(path: Option<&Value>) -> Result<Blob, String> {
-        let path = path
-            .and_then(text)
-            .ok_or("Failed to parse 'manifest.json'")?;
-        let digest = match path.split(['/', '.']).collect::<Vec<_>>()[..] {
-            ["blobs", algorithm, hex] => Some(format!("{algorithm}:{hex}")),
-            [hex, "tar" | "json"] => Some(format!("sha256:{hex}")),
-            _ => None,
-        };
-        let digest = digest
-            .filter(|digest| is_plain(digest))
-            .ok_or_else(|| format!("Unexpected path '{path}' in 'manifest.json'"))?;
-        Ok(Blob {
-            path: path.to_owned(),
-            digest,
-        })
+fn list<'a>(image: &'a Value, name: &str) -> &'a [Value] {
+    match field(image, name) {
+        Some(Value::Array(items)) => items,
+        _ => &[],
     }
+}
+
+/// Buildpacks write absolute paths, which start at the archive's top.
+fn path_in_manifest(path: Option<&Value>) -> Result<&str, String> {
+    let path = path.and_then(text).map(|path| path.trim_start_matches('/'));
+    path.ok_or_else(|| "Failed to parse 'manifest.json': 'Config' or a layer has no path".into())
 }
 
 impl Contents<'_> {
@@ -129,24 +117,22 @@ impl Contents<'_> {
             .map_err(|error| format!("Failed to parse '{path}': {error}"))
     }
 
-    fn verified_json(&self, blob: &Blob) -> Result<Value, String> {
-        digest::verify(&self.find(&blob.path)?, &blob.digest)?;
-        self.json(&blob.path)
+    fn verified_json(&self, digest: &str) -> Result<Value, String> {
+        let path = blob_path(digest);
+        digest::verify(&self.find(&path)?, digest)?;
+        self.json(&path)
     }
 
     pub fn image(&self, asked: &ImageReference) -> Result<SavedImage, String> {
         let tag = asked.tag.as_deref().unwrap_or("latest");
         match ["repositories", "manifest.json", "index.json"].map(|index| self.has(index)) {
-            [false, true, _] => self.by_manifest(asked, tag),
             [false, false, true] => self.by_index(asked, tag),
-            [_, has_manifest, _] => {
-                let top = self.top_layer(asked, tag)?;
-                if has_manifest && !self.has(&format!("{top}/json")) {
-                    self.by_manifest(asked, tag)
-                } else {
-                    self.by_parents(top)
-                }
-            }
+            [_, false, _] => self.by_parents(self.top_layer(asked, tag)?),
+            // An archive that Apache Mesos can read gives the same image here.
+            [_, true, _] => match self.top_layer(asked, tag) {
+                Ok(top) if self.has(&format!("{top}/json")) => self.by_parents(top),
+                _ => self.by_manifest(asked, tag),
+            },
         }
     }
 
@@ -170,7 +156,8 @@ impl Contents<'_> {
     fn by_parents(&self, top: String) -> Result<SavedImage, String> {
         let (mut layers, mut next) = (Vec::<SavedLayer>::new(), Some(top));
         while let Some(id) = next {
-            if !is_plain(&id) || layers.iter().any(|layer| layer.id == id) {
+            let path = format!("{id}/layer.tar");
+            if !is_plain(&id) || layers.iter().any(|layer| layer.path == path) {
                 return Err(format!("Invalid layer id '{id}'"));
             }
             let Value::Object(mut manifest) = self.json(&format!("{id}/json"))? else {
@@ -191,8 +178,8 @@ impl Contents<'_> {
                     .map(|version| ("VERSION", version)),
             );
             layers.push(SavedLayer {
-                path: format!("{id}/layer.tar"),
-                id,
+                path,
+                diff_id: None,
                 metadata,
             });
         }
@@ -208,20 +195,44 @@ impl Contents<'_> {
             return Err("Failed to parse 'manifest.json'".to_owned());
         };
         let names = |image| {
-            items(image, "RepoTags")
+            list(image, "RepoTags")
                 .iter()
                 .filter_map(text)
                 .map(move |name| (name, image))
         };
         let candidates: Vec<_> = images.iter().flat_map(names).collect();
         let name = format!("{}:{tag}", asked.repository);
-        let image = choose(&candidates, asked, &name)
-            .ok_or_else(|| format!("'{name}' is not in 'manifest.json'"))?;
-        let layers: Result<_, _> = items(image, "Layers")
-            .iter()
-            .map(|layer| Blob::at(Some(layer)))
-            .collect();
-        self.by_digests(Blob::at(member(image, "Config"))?, layers?)
+        let image = match &images[..] {
+            [unnamed] if candidates.is_empty() => unnamed,
+            _ => choose(&candidates, asked, &name)
+                .ok_or_else(|| format!("'{name}' is not in 'manifest.json'"))?,
+        };
+
+        let config_path = path_in_manifest(field(image, "Config"))?;
+        let config = self.json(config_path)?;
+        let diff_ids = member(&config, "rootfs").map_or(&[][..], |root| items(root, "diff_ids"));
+        let paths = list(image, "Layers");
+        if !diff_ids.is_empty() && diff_ids.len() != paths.len() {
+            return Err(format!(
+                "'manifest.json' and '{config_path}' list different numbers of layers: {} and {}",
+                paths.len(),
+                diff_ids.len()
+            ));
+        }
+
+        let layer = |(number, path): (usize, &Value)| {
+            Ok(SavedLayer {
+                path: path_in_manifest(Some(path))?.to_owned(),
+                diff_id: diff_ids.get(number).and_then(text).map(Into::into),
+                metadata: Vec::new(),
+            })
+        };
+        let layers: Result<_, String> = paths.iter().enumerate().map(layer).collect();
+        let content = self.read(config_path)?;
+        Ok(SavedImage {
+            layers: layers?,
+            config: Some((format!("sha256:{}", digest::of(&content)), content)),
+        })
     }
 
     fn by_index(&self, asked: &ImageReference, tag: &str) -> Result<SavedImage, String> {
@@ -252,13 +263,10 @@ impl Contents<'_> {
         };
         let mut next = next.ok_or_else(|| format!("'{name}' is not in 'index.json'"))?;
         for _ in 0..manifest::MAX_DEPTH {
-            let found = self.verified_json(&Blob::with_digest(next))?;
+            let found = self.verified_json(&next)?;
             if member(&found, "manifests").is_none() {
                 let (config, layers) = manifest::digests(&found)?;
-                return self.by_digests(
-                    Blob::with_digest(config),
-                    layers.into_iter().map(Blob::with_digest).collect(),
-                );
+                return self.by_digests(config, &layers);
             }
             next = manifest::for_this_machine(&found)
                 .ok_or("The image is not for this kind of machine")?;
@@ -266,16 +274,16 @@ impl Contents<'_> {
         Err("Lists of manifests are nested too deeply".to_owned())
     }
 
-    fn by_digests(&self, config: Blob, layers: Vec<Blob>) -> Result<SavedImage, String> {
+    fn by_digests(&self, config: String, layers: &[String]) -> Result<SavedImage, String> {
         self.verified_json(&config)?;
-        let layers = layers.into_iter().map(|blob| SavedLayer {
-            id: blob.digest,
-            path: blob.path,
-            metadata: Vec::new(),
+        let content = self.read(&blob_path(&config))?;
+        let layers = layers.iter().map(|digest| SavedLayer {
+            path: blob_path(digest),
+            ..SavedLayer::default()
         });
         Ok(SavedImage {
             layers: layers.collect(),
-            config: Some((config.digest, self.read(&config.path)?)),
+            config: Some((config, content)),
         })
     }
 }
