@@ -91,12 +91,27 @@ pub enum Operation<'a> {
 
 /// All processes, read when somebody asks.
 #[derive(Debug, Default)]
-pub struct Processes(OnceLock<BTreeMap<i32, Stat>>);
+pub struct Processes {
+    all: OnceLock<BTreeMap<i32, Stat>>,
+    /// By the name of a top-level container, the first processes of the containers in it.
+    nested: BTreeMap<String, Vec<i32>>,
+}
 
 impl Processes {
-    /// By process id.
-    pub fn all(&self) -> &BTreeMap<i32, Stat> {
-        self.0.get_or_init(|| process::all().unwrap_or_default())
+    /// `nested` has containers with their first processes.
+    pub fn with_nested<'a>(nested: impl Iterator<Item = (&'a ContainerId, i32)>) -> Processes {
+        let mut processes = Processes::default();
+        for (id, pid) in nested {
+            processes.nested.entry(id.root().value.clone()).or_default().push(pid);
+        }
+        processes
+    }
+
+    /// What a top-level container uses. The agent starts nested containers, such as the tasks of a
+    /// pod, so they are no descendants of `pid`.
+    pub fn usage(&self, id: &ContainerId, pid: i32) -> Option<process::Usage> {
+        let all = self.all.get_or_init(|| process::all().unwrap_or_default());
+        process::usage(all, pid, self.nested.get(&id.value).map_or(&[], Vec::as_slice))
     }
 }
 

@@ -29,9 +29,9 @@ pub struct Stat {
     pub session: i32,
     /// Whether all its threads have exited and it has not been reaped.
     pub zombie: bool,
-    /// CPU time in user mode, in clock ticks.
+    /// CPU time in user mode, in clock ticks, with that of the children that it has reaped.
     pub user_ticks: u64,
-    /// CPU time in the kernel, in clock ticks.
+    /// The same for CPU time in the kernel.
     pub system_ticks: u64,
     /// Clock ticks from boot to its start.
     pub start_ticks: u64,
@@ -78,8 +78,8 @@ impl Stat {
             session: stat.session,
             // The state is that of the main thread, which can exit before the others.
             zombie: matches!(stat.state, 'Z' | 'X' | 'x') && stat.num_threads <= 1,
-            user_ticks: stat.utime,
-            system_ticks: stat.stime,
+            user_ticks: stat.utime.saturating_add_signed(stat.cutime),
+            system_ticks: stat.stime.saturating_add_signed(stat.cstime),
             start_ticks: stat.starttime,
             pages: stat.rss,
         })
@@ -198,7 +198,7 @@ mod tests {
 
     fn line(name: &[u8], state: char, threads: u32) -> Vec<u8> {
         let rest = format!(
-            ") {state} 3 4 5 0 -1 0 0 0 0 0 7 8 0 0 20 0 {threads} 0 99 1000 6{}\n",
+            ") {state} 3 4 5 0 -1 0 0 0 0 0 7 8 10 20 20 0 {threads} 0 99 1000 6{}\n",
             " 0".repeat(28)
         );
         [b"12 (", name, rest.as_bytes()].concat()
@@ -218,7 +218,7 @@ mod tests {
                 stat.start_ticks,
                 stat.pages
             ),
-            (7, 8, 99, 6)
+            (17, 28, 99, 6)
         );
         assert_eq!(
             Stat::parse(&b"12 (a"[..]).unwrap_err().kind(),

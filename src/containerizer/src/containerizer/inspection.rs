@@ -47,10 +47,24 @@ impl Containerizer {
                 .filter_map(|(container, _)| container.docker.as_deref());
             docker::resources::find_processes(settings, in_docker);
         }
-        let processes = Processes::default();
+        let processes = self.processes();
         parallel::map(&found, self.isolators().usage_concurrency(), |found| {
             let (container, allocation) = found.as_ref()?;
             self.usage_of(&processes, container, allocation.as_deref())
+        })
+    }
+
+    /// Checks are left out, because the end of each would lower its pod's CPU time.
+    fn processes(&self) -> Processes {
+        self.driver.read(|table| {
+            let entries = table
+                .core
+                .iter()
+                .filter_map(|one| table.entry(&one.key().id));
+            let nested = entries
+                .map(|entry| &entry.container)
+                .filter(|one| one.id.parent.is_some() && !one.id.is_check());
+            Processes::with_nested(nested.filter_map(|one| Some((&one.id, one.pid()?))))
         })
     }
 

@@ -1,4 +1,4 @@
-//! `posix/cpu` and `posix/mem`: measure a container's process tree and limit nothing.
+//! `posix/cpu` and `posix/mem`: measure the process trees of a container and of those in it, and limit nothing.
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/posix.hpp`.
 
@@ -7,7 +7,6 @@ use proto::mesos::ResourceStatistics;
 use crate::error::Error;
 use crate::ContainerId;
 use crate::isolator::{Isolator, Processes};
-use crate::host::process;
 
 /// `posix/cpu`.
 #[derive(Debug)]
@@ -30,8 +29,8 @@ impl Isolator for Cpu {
         false
     }
 
-    fn usage(&self, _: &ContainerId, pid: i32, processes: &Processes) -> Result<ResourceStatistics, Error> {
-        let usage = process::usage(processes.all(), pid);
+    fn usage(&self, id: &ContainerId, pid: i32, processes: &Processes) -> Result<ResourceStatistics, Error> {
+        let usage = processes.usage(id, pid);
         Ok(ResourceStatistics {
             cpus_user_time_secs: usage.map(|usage| usage.user_secs),
             cpus_system_time_secs: usage.map(|usage| usage.system_secs),
@@ -53,8 +52,8 @@ impl Isolator for Mem {
         false
     }
 
-    fn usage(&self, _: &ContainerId, pid: i32, processes: &Processes) -> Result<ResourceStatistics, Error> {
-        let mem_rss_bytes = process::usage(processes.all(), pid).map(|usage| usage.rss_bytes);
+    fn usage(&self, id: &ContainerId, pid: i32, processes: &Processes) -> Result<ResourceStatistics, Error> {
+        let mem_rss_bytes = processes.usage(id, pid).map(|usage| usage.rss_bytes);
         Ok(ResourceStatistics { mem_rss_bytes, ..ResourceStatistics::default() })
     }
 }
