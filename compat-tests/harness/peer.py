@@ -3,6 +3,7 @@ import collections
 import socket
 import threading
 import time
+import urllib.parse
 
 from . import pki
 from .http import Connection
@@ -28,6 +29,8 @@ class Peer:
         self.inbox, self.condition, self.closed = [], threading.Condition(), False
         self.outgoing, self.incoming, self.lock = {}, [], threading.Lock()
         self.handlers = []
+        #: By path, a function that returns the body of the response to a GET.
+        self.pages = {}
         threading.Thread(target=self._accept, daemon=True).start()
 
     def upid(self, id):
@@ -67,6 +70,10 @@ class Peer:
                         body += data
                 elif "Content-Length" in headers:
                     body = connection.exactly(int(headers["Content-Length"]))
+                if page := self.pages.get(urllib.parse.unquote(path.partition("?")[0])):
+                    content = page()
+                    raw.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(content), content))
+                    continue
                 raw.sendall(b"HTTP/1.1 202 Accepted\r\nDate: Fri, 20 Nov 2026 22:15:07 GMT\r\nContent-Length: 0\r\n\r\n")
                 _, to, name = path.split("/", 2)
                 message = Message(to, name, headers.get("Libprocess-From", ""), body, headers)

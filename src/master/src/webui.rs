@@ -31,7 +31,8 @@ const APP: BuiltIn = files!("app": "actions.js" "api.js" "cluster.js" "columns.j
     "launch.js" "model.js" "pages/agents.js" "pages/executor.js" "pages/frameworks.js" "pages/home.js" "pages/maintenance.js" "pages/offers.js"
     "pages/roles.js" "pages/sandbox.js" "pages/task.js" "relay.html" "sources.js" "stream.js" "table.js" "usage.js" "explain.js"
     "bars.js" "pages/services.js" "selection.js" "service.js"
-    "contact.js" "volumes.js" "declared.js" "output.js" "pages/map.js" "pages/search.js" "pages/runbook.js");
+    "contact.js" "volumes.js" "declared.js" "output.js" "pages/map.js" "pages/search.js" "pages/runbook.js"
+    "measurements.js" "pages/usage.js");
 const ASSETS: BuiltIn = assets!(
     "README" "agent-lost" "agent-proxy-differs" "agent-refused" "agent-unused"
     "certificate-expiring" "clock-skew" "daemon-down" "disk-full" "empty-password"

@@ -11,6 +11,7 @@ pub(super) mod launch_time;
 pub(super) mod names;
 mod part;
 pub(super) mod reserved;
+pub(super) mod usage;
 
 use std::collections::{HashMap, HashSet};
 

@@ -25,6 +25,7 @@ pub(super) mod reservation;
 mod role;
 mod service;
 pub(super) mod task;
+mod top;
 
 use std::path::PathBuf;
 
@@ -67,6 +68,9 @@ pub enum Command {
     /// Services: the replicas of each, and their health
     #[command(subcommand, after_help = "Example: mesos service show web")]
     Service(service::Command),
+    /// List tasks or services by the CPU, memory and GPUs that they use
+    #[command(after_help = top::EPILOGUE)]
+    Top(top::Arguments),
     /// Give services a stable address on this machine, through HAProxy
     #[command(after_help = super::proxy::EPILOGUE)]
     Proxy(super::proxy::Arguments),
@@ -228,6 +232,7 @@ impl Command {
             Self::Explain(command) => command.run(options).await,
             Self::Agent(command) => command.run(options).await,
             Self::Service(command) => command.run(options).await,
+            Self::Top(arguments) => arguments.run(options).await,
             Self::Proxy(arguments) => super::proxy::run(&arguments, options).await,
             Self::Framework(command) => command.run(options).await,
             Self::Master(command) => command.run(options).await,

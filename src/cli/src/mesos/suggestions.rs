@@ -6,7 +6,7 @@ use clap::Command;
 use clap::error::{ContextKind, ContextValue};
 
 /// Words that other tools use.
-const SYNONYMS: [(&[&str], &str); 8] = [
+const SYNONYMS: [(&[&str], &str); 9] = [
     (&["version"], "--version"),
     (&["ls", "get", "jobs", "pods"], "task list"),
     (&["node", "nodes", "slaves", "hosts"], "agent list"),
@@ -14,6 +14,7 @@ const SYNONYMS: [(&[&str], &str); 8] = [
     (&["stop", "rm", "delete"], "task kill"),
     (&["stop", "rm", "delete"], "framework teardown"),
     (&["status", "health", "info"], "doctor"),
+    (&["stats", "usage"], "top"),
     (&["start", "launch", "submit", "deploy"], "run"),
 ];
 const MOST_SUGGESTIONS: usize = 3;

@@ -20,6 +20,7 @@ import { sandbox } from './pages/sandbox.js'
 import { search, searchBox } from './pages/search.js'
 import { service, services } from './pages/services.js'
 import { task } from './pages/task.js'
+import { usage } from './pages/usage.js'
 import { attempt, dated, dropUnused, outdate, SLOW } from './sources.js'
 import { query } from './table.js'
 
@@ -30,6 +31,7 @@ const ROUTES = [
   ['map', map],
   ['search', search],
   ['services', services],
+  ['usage', usage],
   ['frameworks', frameworks],
   ['frameworks/:framework', framework],
   ['frameworks/:framework/services/:service', service],

@@ -37,20 +37,20 @@ export function selected(tasks, { state, framework, agent, ended }) {
     && (!state || stateOf(task) === state) && (!since || isActive(task) || task.statuses.at(-1)?.timestamp > since))
 }
 
-function menu(choice, key, label, options) {
+export function menu(choice, key, label, options) {
   // A link may name what is not on offer any more.
   const all = options.some(([value]) => value === choice[key]) ? options : [...options, [choice[key], choice[key]]]
   return h('label', {}, `${label} `, h('select', { name: key, oninput: ({ target }) => remember(choice.name, { [key]: target.value, page: null }) },
     all.map(([value, text]) => h('option', { value, selected: value === choice[key] }, text))))
 }
 
-function frameworkMenu(choice) {
+export function frameworkMenu(choice) {
   const all = [...model().frameworks.values()].sort((a, b) => a.name.localeCompare(b.name))
   const hasNamesake = (i) => [all[i - 1], all[i + 1]].some((other) => other?.name === all[i].name)
   return menu(choice, 'framework', 'Framework', [['', 'any'], ...all.map(({ id, name }, i) => [id, !name || hasNamesake(i) ? `${name} ${short(id)}` : name])])
 }
 
-function agentField({ name, agent }) {
+export function agentField({ name, agent }) {
   const hosts = [...attempt(agents).made?.values() ?? []].map(({ hostname }) => hostname).filter((hostname) => hostname.includes(agent))
   return h('label', {}, 'Agent ', h('input', { name: 'agent', placeholder: 'any', list: `${name}-agents`, autocomplete: 'off', value: agent,
     oninput: ({ target }) => remember(name, { agent: target.value, page: null }) }),

@@ -38,17 +38,27 @@ export function chart(key, name, { time, used, total }, text) {
       h('polygon', { points: [[line[0][0], HEIGHT], ...line, [line.at(-1)[0], HEIGHT]].join(' ') }), h('polyline', { points: line.join(' ') })])))
 }
 
-// { time, executors } of an agent: by "framework/executor" its statistics, and from the second reading on the `cpus` that it keeps busy.
+// The CPUs that were busy between two readings. The CPU time falls if the container was replaced.
+function rate(last, now) {
+  const busy = (statistics) => statistics.cpus_user_time_secs + statistics.cpus_system_time_secs
+  const [seconds, elapsed] = [busy(now) - busy(last), now.timestamp - last.timestamp]
+  return seconds >= 0 && elapsed > 0 ? seconds / elapsed : undefined
+}
+
+// { time, executors } of an agent: by "framework/executor" its statistics and `gpus`, and with a
+// reading `before`, the `cpus` that it keeps busy.
+export async function readUsage(agent, before) {
+  const executors = (await fromAgent(agent, 'monitor/statistics')).map((one) => {
+    const key = `${one.framework_id}/${one.executor_id}`
+    const last = before?.executors.get(key)
+    return [key, { ...one.statistics, gpus: one.gpus, cpus: last && rate(last, one.statistics) }]
+  })
+  return { time: Date.now() / 1000, first: !before, executors: new Map(executors) }
+}
+
 export function usage(id) {
   const agent = registeredAgent(id)
-  return need(`usage ${id}`, async (before) => {
-    const busy = (statistics) => statistics.cpus_user_time_secs + statistics.cpus_system_time_secs
-    const executors = (await fromAgent(agent, 'monitor/statistics')).map(({ framework_id: framework, executor_id: executor, statistics: now }) => {
-      const last = before?.executors.get(`${framework}/${executor}`)
-      return [`${framework}/${executor}`, { ...now, cpus: last && Math.max(0, (busy(now) - busy(last)) / (now.timestamp - last.timestamp)) }]
-    })
-    return { time: Date.now() / 1000, first: !before, executors: new Map(executors) }
-  })
+  return need(`usage ${id}`, (before) => readUsage(agent, before))
 }
 
 export function executorCharts(agent, framework, executor) {

@@ -8,7 +8,7 @@ use clap::builder::Styles;
 const GROUPS: [(&str, &str); 5] = [
     (
         "Everyday work",
-        "run service proxy task volume doctor events explain",
+        "run service proxy task top volume doctor events explain",
     ),
     (
         "Machines and frameworks",
