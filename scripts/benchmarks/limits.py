@@ -100,6 +100,8 @@ MAX_SERVICES_RETURN_SECONDS = 60
 
 # tools: from the master, at any size of the cluster
 MAX_TASK_SHOW_MB = 1
+# tools: of `mesos top` and `mesos ps`, which ask 64 agents at a time
+MAX_USAGE_SOCKETS = 140
 
 # webui: as a multiple of the time in which the browser fetches and parses /state
 MAX_PAGE_TO_STATE = 3.5

@@ -19,6 +19,7 @@ PAGES = {
     "search": ("search?q={id}", ".results li"),
     "services": ("services", "#table-services tbody tr"),
     "services, filtered": ("services?state=running&agent={slave_id}", "#table-services tbody tr"),
+    "usage": ("usage", "#table-usage tbody tr"),
     "agents": ("agents", "#table-agents tbody tr:not(:has(.quiet))"),
     "agent": ("agents/{slave_id}", "#table-tasks tbody tr"),
     "framework": ("frameworks/{framework_id}", "#table-tasks tbody tr"),

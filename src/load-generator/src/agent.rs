@@ -102,6 +102,10 @@ impl Agent {
         self.detect(context);
     }
 
+    pub fn statistics(&self) -> String {
+        self.tasks.statistics()
+    }
+
     /// Cancels the registration that [`Agent::follow`] has planned.
     pub fn stay_away(&mut self) {
         (self.due, self.ping_deadline) = (None, None);

@@ -177,18 +177,25 @@ impl Fleet {
     }
 
     /// The number in a process ID, counted from 1 and modulo the agents at an address, selects the agent.
-    pub fn receive(&mut self, host: usize, message: &Message<'_>) {
-        let digits = message.to.trim_end_matches(')').rsplit('(').next();
-        let Some(position) = digits.and_then(|digits| digits.parse::<usize>().ok()?.checked_sub(1))
-        else {
-            return;
-        };
+    /// The index of the agent at this host that a process, such as `slave(2)`, belongs to.
+    fn index_of(&self, host: usize, process: &str) -> Option<usize> {
+        let digits = process.trim_end_matches(')').rsplit('(').next()?;
+        let position = digits.parse::<usize>().ok()?.checked_sub(1)?;
         let sharing = self.context.agents_per_address;
+        Some(host * sharing + position % sharing).filter(|index| *index < self.agents.len())
+    }
+
+    pub fn receive(&mut self, host: usize, message: &Message<'_>) {
         self.context.now = Instant::now();
-        if let Some(agent) = self.agents.get_mut(host * sharing + position % sharing)
-            && let Err(error) = agent.receive(message, &mut self.context)
+        if let Some(index) = self.index_of(host, message.to)
+            && let Err(error) = self.agents[index].receive(message, &mut self.context)
         {
             self.fail(format!("Failed to decode a {}: {error}", message.name));
         }
+    }
+
+    /// The body of an agent's `/monitor/statistics`.
+    pub fn statistics(&self, host: usize, process: &str) -> Option<String> {
+        Some(self.agents[self.index_of(host, process)?].statistics())
     }
 }

@@ -169,7 +169,14 @@ async fn receive(
             );
             schedulers.launch(fleet.counters().ended());
         }
-        responses.extend_from_slice(ACCEPTED);
+        let asked = path.strip_suffix("/monitor/statistics");
+        match asked.and_then(|process| world.borrow().fleet.statistics(host, process)) {
+            Some(body) => {
+                let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", body.len());
+                responses.extend_from_slice((head + &body).as_bytes());
+            }
+            None => responses.extend_from_slice(ACCEPTED),
+        }
         if reader.stream.buffer().is_empty() {
             reader.stream.write_all(&responses).await?;
             responses.clear();

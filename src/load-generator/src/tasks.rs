@@ -1,7 +1,7 @@
 //! One agent's tasks. Those that it starts with run until they are killed. A launched task reports
 //! STARTING, RUNNING and FINISHED, each when the previous update has been acknowledged.
 
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use bytes::Bytes;
 use memchr::memmem;
@@ -47,6 +47,27 @@ impl Tasks {
             streams: Vec::new(),
             paused: true,
         }
+    }
+
+    /// As in `/monitor/statistics`: each task that it started with keeps 0.05 CPUs busy.
+    pub fn statistics(&self) -> String {
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64();
+        let entry = |task: &Task| {
+            let executor = task.executor_id.as_ref();
+            serde_json::json!({
+                "framework_id": task.framework_id.value,
+                "executor_id": executor.map_or(&task.task_id.value, |id| &id.value),
+                "statistics": {
+                    "timestamp": now,
+                    "cpus_user_time_secs": now * 0.05,
+                    "cpus_system_time_secs": 0.0,
+                    "mem_rss_bytes": 16 << 20,
+                    "mem_limit_bytes": 32 << 20,
+                },
+            })
+        };
+        let tasks = Inventory::decode(self.running.clone()).tasks;
+        serde_json::Value::from_iter(tasks.iter().map(entry)).to_string()
     }
 
     /// The tasks' part of a ReregisterSlaveMessage.
