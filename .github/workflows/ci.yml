@@ -39,6 +39,32 @@ jobs:
           micromamba=$(scripts/packaging/micromamba)
           dirname "$micromamba" >>"$GITHUB_PATH"
 
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+          cache: false
+
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
+
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
+
+      - name: Install Maven and GCC
+        env:
+          MAVEN: 3.10.3
+        run: |
+          curl -fsSL "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/$MAVEN/apache-maven-$MAVEN-bin.tar.gz" |
+            sudo tar -xzC /opt
+          echo "/opt/apache-maven-$MAVEN/bin" >>"$GITHUB_PATH"
+
+          sudo add-apt-repository --yes ppa:ubuntu-toolchain-r/test
+          sudo apt-get install --yes g++-16
+          for name in gcc g++; do sudo ln -sf "/usr/bin/$name-16" "/usr/local/bin/$name"; done
+
       # Some third-party frameworks need it.
       - uses: actions/setup-python@v6
         id: old-python

@@ -52,6 +52,7 @@ def classes(sources=None, class_path=None):
     target = CACHE / f"java-{digest}"
     if not target.exists():
         temporary = pathlib.Path(f"{target}.{os.getpid()}")
+        # Old frameworks run on Java 11.
         subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "--release", "11", "-proc:none", "-d", temporary, "-cp", class_path, *sources], check=True)
         try:
             temporary.rename(target)

@@ -2,10 +2,12 @@
 
 import contextlib
 import json
+import os
 import pathlib
 import re
 import shlex
 import ssl
+import subprocess
 
 import pytest
 from formats.machine import GATEWAY, own_network
@@ -116,6 +118,15 @@ def test_the_c_interface_rejects_bad_input_and_works_from_one_thread(master, tmp
     output_of("gcc", "-std=c99", "-Wall", "-Werror", f"-I{bindings.HEADERS}", PROGRAMS / "c_driver.c", *library, "-o", tmp_path / "c")
     output_of(*ENV, tmp_path / "c", master.address)
     eventually(lambda: framework(master.address, "c", "completed_frameworks"), what="the teardown")
+
+
+@pytest.mark.parametrize("standard", ["c++11", "c++26"])
+def test_the_headers_compile_in_the_oldest_and_the_newest_standard(standard):
+    """The example instantiates the templates of both drivers."""
+    if subprocess.run(["g++", f"-std={standard}", "-E", "-xc++", os.devnull], capture_output=True, check=False).returncode:
+        pytest.skip(f"this g++ does not know {standard}")
+    output_of("g++", f"-std={standard}", "-fsyntax-only", "-Wall", "-Wextra", "-Wpedantic", "-Werror", f"-I{bindings.HEADERS}",
+              f"-isystem{bindings.message_objects()}", PROGRAMS / "native_framework.cpp")
 
 
 def test_cpp_drivers_report_errors_and_send_their_last_calls_when_destroyed(master, cpp):

@@ -20,7 +20,7 @@ def runs(place):
 
 
 def test_an_attribute_that_was_a_number_becomes_text_while_a_task_runs(node):
-    """Builds before this one took `0x10de` for 4318."""
+    """A checkpoint can have `0x10de` as the number 4318."""
     node = node("ours", attributes="pci:4318", **takeover.POSIX)
     node.run("sleep 1000")
     for kind in ("ours", "upstream"):

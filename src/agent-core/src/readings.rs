@@ -1,7 +1,7 @@
 //! Flags that earlier agents read differently: what such an agent checkpointed is still this agent.
 //!
-//! Apache Mesos and builds before this one kept what editors put around a value in a file, and took an empty host name as a
-//! name. Builds before this one also took hexadecimal attributes for numbers. Who refuses these checkpoints loses the tasks.
+//! A checkpoint can have the blanks that editors put around a value in a file, an empty host name,
+//! or a hexadecimal attribute as a number. An agent that refused it would lose its tasks.
 
 use proto::mesos::{Attribute, SlaveInfo, value};
 
