@@ -1,4 +1,4 @@
-# For a tag such as v0.6.0, runs scripts/release and attaches its output to a draft release. See docs/releasing.md.
+# For a tag such as v0.11.0, runs scripts/release and attaches its output to a draft release. See docs/releasing.md.
 name: Release
 
 on:
@@ -36,11 +36,11 @@ jobs:
           rustup toolchain install 1.100 --profile=minimal --no-self-update
           rustup default 1.100
 
-      - name: Download the packages of the last three releases, for rollbacks
+      - name: Download the packages of the previous release, for rollbacks
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
-          tags=$(gh release list --exclude-drafts --exclude-pre-releases --limit=3 --json=tagName --jq='.[].tagName')
+          tags=$(gh release list --exclude-drafts --exclude-pre-releases --limit=1 --json=tagName --jq='.[].tagName')
           for tag in $tags; do
             assets=$(gh release view "$tag" --json=assets --jq='.assets[].name')
             if grep -q '\.deb$' <<<"$assets"; then

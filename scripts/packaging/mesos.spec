@@ -32,8 +32,6 @@ Provides: aventer-mesos = %{version}
 # `missingok` prevents that for this package. Apache's packages lack it, so for a rollback this file lists the deleted settings.
 # Its name has the version, because a later package's list would include the settings that it adds.
 %define deleted /run/mesos-deleted-settings-%{version}
-# Running executors of releases up to 0.6.0 start it for each connection, also after a rollback to Apache Mesos.
-%define relay /usr/libexec/mesos/mesos-tls-relay
 # Each Python 3 release has its own directory.
 %define add_to_python3 for site in /usr/lib/python3.*/site-packages; do [ ! -d $site ] || cp -p /usr/share/mesos/python/zz-mesos.pth $site; done
 # Agents do not need pkg-config, protobuf's headers or Python.
@@ -127,7 +125,6 @@ for file in %(xargs <%{tree}/DEBIAN/conffiles) %{quorum}; do [ -e $file ] || [ -
 %{add_to_python3}
 
 %preun
-ln -f %{relay} %{relay}.kept || true
 if [ "$1" -eq 0 ]; then
   %{save_settings}
 fi
@@ -138,8 +135,6 @@ if [ "$1" -gt 0 ] && [ -f %{deleted} ]; then xargs rm -f <%{deleted}; fi
 rm -f %{deleted}
 # A rollback leaves the other package's default there, and Apache's wrapper would pass it as a flag.
 rm -f %{quorum}.rpmnew
-[ -e %{relay} ] || ln %{relay}.kept %{relay} || true
-rm -f %{relay}.kept
 if [ "$1" -eq 0 ]; then
   find %{kept} ! -type d -printf '/%%P\0' | xargs -0 rm -f
   %{restore_settings}

@@ -64,10 +64,10 @@ def test_every_fact_is_good(runs, cell):
         ("no-trouble", "the relaunched pod runs with its sidecar and its rows"),
     ],
 )
-def test_the_comparison_finds_the_regressions_of_0_9_0(cell, fact):
-    facts = peers.recorded()["0.9.0"][cell]
-    assert facts[fact] is False
-    assert "0.10.0" in peers.lost(cell, facts)[fact]
+def test_the_comparison_finds_a_regression(cell, fact):
+    facts = dict.fromkeys(peers.good_facts(cell), True)
+    assert peers.lost(cell, facts) == {}
+    assert "0.10.0" in peers.lost(cell, facts | {fact: False})[fact]
 
 
 def test_every_peer_is_recorded_in_every_cell():

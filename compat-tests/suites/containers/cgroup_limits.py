@@ -196,12 +196,6 @@ def test_an_image_runs_where_cgroup_namespaces_are_refused(site):
     assert "Running without a cgroup namespace" in site.read(name, "stderr")
 
 
-def launch_standalone(node):
-    call = {"container_id": {"value": "alone"}, "command": {"value": "sleep 1000"}, "resources": messages.resources(2, 32)}
-    assert http.post_json(node.agent.address, "/api/v1", {"type": "LAUNCH_CONTAINER", "launch_container": call}).status == 200
-    return cgroups.hierarchy("cpu") / node.agent.flags["cgroups_root"] / "alone"
-
-
 @v2_only
 @pytest.mark.parametrize("first", BUILDS)
 def test_containers_of_an_earlier_agent_get_the_same_weights_and_limits_as_new_ones(first):
@@ -209,21 +203,19 @@ def test_containers_of_an_earlier_agent_get_the_same_weights_and_limits_as_new_o
         if first != BIN_DIR:
             node.agent.program = first / "mesos-agent"
             node.restart(launcher_dir=first)
-        pod, alone = add_to_pod(node, "old", "sleep 1000", {"type": "MESOS"}), launch_standalone(node)
+        pod = add_to_pod(node, "old", "sleep 1000", {"type": "MESOS"})
         (pod / "cpu.weight").write_text("39")
-        (alone / "cpu.weight").write_text("79")
         node.agent.program = BIN_DIR / "mesos-agent"
         node.restart(launcher_dir=BIN_DIR)
-        eventually(lambda: [cgroups.read(one, "cpu.shares") for one in (pod, alone)] == ["100", "200"], 60, "one CPU has weight 100")
+        eventually(lambda: cgroups.read(pod, "cpu.shares") == "100", 60, "one CPU has weight 100")
         add_to_pod(node, "new", "sleep 1000", {"type": "MESOS"})
         sharers = [pod / "leaf", *pod.glob("mesos/*/")]
         assert [cgroups.read(one, "memory.limit_in_bytes") for one in sharers] == [str(160 << 20)] * 3
         assert node.batch.states("old")[-1] == "TASK_RUNNING"
         node.kill("old")
         node.kill("new")
-        http.post_json(node.agent.address, "/api/v1", {"type": "KILL_CONTAINER", "kill_container": {"container_id": {"value": "alone"}}})
         node.until_idle()
-        eventually(lambda: not pod.exists() and not alone.exists(), 60, "the cgroups are removed")
+        eventually(lambda: not pod.exists(), 60, "the cgroups are removed")
 
 
 @long

@@ -297,9 +297,7 @@ def test_preflight_finds_executors_that_relied_on_a_missing_reverse_entry(
 
 
 @ours
-def test_an_executor_that_starts_a_relay_for_each_connection_needs_its_files(
-    daemons, pki, monkeypatch
-):
+def test_an_executor_that_starts_a_relay_for_each_connection_is_refused(daemons, pki, monkeypatch):
     settings = pki.issue()
     let_harness_connect(monkeypatch, settings)
     master = start_master(daemons, "ours", settings)
@@ -307,32 +305,25 @@ def test_an_executor_that_starts_a_relay_for_each_connection_needs_its_files(
     # An executor that verifies nothing does not miss its CA file.
     own = pki.issue("executor") | variables(verify_cert=0, ca_file=pki.directory / "absent")
     flags = {"executor_environment_variables": json.dumps(own), "http_command_executor": "true"}
-    flags["executor_reregistration_timeout"] = "14secs"
     agent = start_agent(daemons, "ours", master, settings, **flags)
-
-    # Executors of 0.6.0 are known by such a child. Here it is the task, which plays a relay.
-    relay = pki.directory / "mesos-tls-relay"
-    shutil.copy("/bin/sh", relay)
     batch = Batch(master.address, "old")
-    batch.start("task", f"exec {relay} -c 'while sleep 1; do :; done' connect")
-
-    def warnings():
-        return str(preflight(agent.process.pid, status=0)["warning"])
-
-    eventually(lambda: "--executor_reregistration_timeout=15secs" in warnings(), 60, interval=0.5)
-
-    key = pki.directory / "executor.key"
-    saved = key.rename(pki.directory / "saved.key")
-    assert f"would end its tasks: {key} is missing" in problems(agent.process.pid)
-
-    key.write_text("damaged")
-    assert "would end its tasks" in problems(agent.process.pid)
-
-    saved.replace(key)
+    batch.start("current", "sleep 1000")
     preflight(agent.process.pid, status=0)
 
-    batch.scheduler.kill("task")
-    assert batch.wait(["task"])[0]["source"] == "SOURCE_EXECUTOR"
+    # Such executors are known by their child. Here it is the task, which plays a relay.
+    relay = pki.directory / "mesos-tls-relay"
+    shutil.copy("/bin/sh", relay)
+    started = pki.directory / "started"
+    batch.start("task", f"exec {relay} -c 'touch {started}; while sleep 1; do :; done' connect")
+    eventually(started.exists, 60)
+
+    found = problems(agent.process.pid)
+    assert "executor 'task'" in found and "would end its tasks. Relaunch them" in found
+    assert "'current'" not in found
+
+    for name in "task", "current":
+        batch.scheduler.kill(name)
+        assert batch.wait([name])[0]["source"] == "SOURCE_EXECUTOR"
 
 
 @ours

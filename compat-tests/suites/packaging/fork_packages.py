@@ -87,7 +87,6 @@ is_unchanged
 test -z "$(find /usr/bin /usr/lib /usr/share -maxdepth 1 -name '*mesos*'; dpkg-divert --list '*mesos*')"
 add clusterd
 is_unchanged
-test -x /usr/libexec/mesos/mesos-tls-relay
 grep -q clusterd /usr/lib/systemd/system/mesos-agent.service
 """))
 

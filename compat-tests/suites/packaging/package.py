@@ -155,7 +155,7 @@ have_theirs
 package -i theirs.deb
 have_theirs
 test "$(readlink /usr/lib/libmesos.so)" = libmesos-1.11.0.so
-test -z "$(dpkg-divert --list '*mesos*' | grep -v mesos-tls-relay)"
+test -z "$(dpkg-divert --list '*mesos*')"
 package -i {package}
 have_theirs
 package -r mesos

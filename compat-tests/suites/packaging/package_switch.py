@@ -115,23 +115,25 @@ test -x /usr/sbin/mesos-agent -a -e /usr/lib/libmesos.so -a -e /usr/local/lib/li
 
 
 @pytest.mark.parametrize("kind, other", [("deb", "debian"), ("rpm", "centos")])
-def test_either_release_takes_back_the_relay_that_the_other_has_left(on_machine, kind, other):
+def test_we_take_back_the_relay_that_a_release_has_left_and_leave_none(on_machine, kind, other):
     script = f"""
 relay=/usr/libexec/mesos/mesos-tls-relay
-runs_relay() {{ LIBPROCESS_SSL_ENABLED=1 $relay accept 2>&1 | grep 'SSL requires key'; }}
+has_no_diversion() {{ test -z "$(dpkg-divert --list '*mesos-tls-relay*')"; }}
 owns_relay() {{
   test "$(echo $relay*)" = $relay
-  test -z "$(dpkg-divert --list '*mesos-tls-relay*')"
-  runs_relay
+  has_no_diversion
+  $relay 2>&1 | grep usage:
 }}
 for package in released ours released; do add $package; owns_relay; done
-for package in ours released; do
-  add {other}
-  runs_relay
-  echo stale >$relay
-  add $package
-  owns_relay
-done
+add {other}
+test -x $relay
+echo stale >$relay
+add ours
+owns_relay
+
+add {other}
+test ! -e $relay
+has_no_diversion
 """
     on_machine(kind, script)
 

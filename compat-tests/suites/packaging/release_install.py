@@ -214,7 +214,7 @@ def remove_and_purge(machine):
         return {path for path in listed if os.path.lexists(machine.root / path[1:])}
 
     machine.run("systemctl disable --now mesos-master mesos-slave; apt remove -y mesos")
-    assert remaining() == {*settings, "/usr/libexec/mesos/mesos-tls-relay"}
+    assert remaining() == set(settings)
     assert "zk1" in machine.run("cat /etc/mesos/zk")
     assert not re.search("mesos-(master|slave|agent)", machine.run("systemctl list-unit-files; ls -R /etc/systemd"))
     machine.run("apt purge -y mesos; test ! -e /etc/default/mesos-agent-security")

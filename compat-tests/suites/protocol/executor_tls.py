@@ -6,17 +6,13 @@ import os
 import pathlib
 import shutil
 import signal
-import socket
-import subprocess
 import time
 
 import pytest
 
 from harness import cgroups, guarded, pki
-from harness.cluster import BIN_DIR
 from harness.long import long
 from harness.tls_cluster import HELPERS, settings, site  # noqa: F401
-from harness.tls_settings import Pki
 from harness.waiting import eventually
 
 # ruff: noqa: F811
@@ -230,33 +226,6 @@ def test_an_executor_names_the_key_that_it_cannot_read(site):
     assert site.batch.wait(["task"])[0]["state"] == "TASK_FAILED"
     [stderr] = site.agent.work_dir.glob("slaves/*/frameworks/*/executors/task/runs/latest/stderr")
     assert f"Could not load key file '{site.directory}/executor/own.key'" in stderr.read_text()
-
-
-@our_executors
-def test_the_relay_still_has_the_two_modes_that_running_executors_of_0_6_0_start(tmp_path):
-    environment = Pki(tmp_path).issue()
-
-    def start(stack, *mode, **streams):
-        ours, theirs = map(stack.enter_context, socket.socketpair())
-        ours.settimeout(60)
-        command = [BIN_DIR / "mesos-tls-relay", *mode]
-        relay = subprocess.Popen(command, stdin=theirs, env=environment, **streams)
-        stack.enter_context(relay)
-        stack.callback(relay.kill)
-        return ours
-
-    with contextlib.ExitStack() as stack:
-        listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
-        listener.settimeout(60)
-        client = start(stack, "connect", f"127.0.0.1:{listener.getsockname()[1]}")
-        accepted = stack.enter_context(listener.accept()[0])
-        assert accepted.recv(1, socket.MSG_PEEK) == b"\x16", "a TLS handshake begins"
-        server = start(stack, "accept", stdout=accepted)
-
-        client.sendall(b"?")
-        assert server.recv(1) == b"?"
-        server.sendall(b"!")
-        assert client.recv(1) == b"!"
 
 
 @pytest.fixture

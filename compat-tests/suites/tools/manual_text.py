@@ -19,7 +19,6 @@ GUIDES = [
     *sorted(REPOSITORY.glob("docs/guides/*.md")),
     *(REPOSITORY / f"docs/{name}.md" for name in ("migration", "operate/tls-and-acls")),
 ]
-RELEASED_PATHS = REPOSITORY / "scripts/docs/released-paths.txt"
 PROGRAMS = [
     "mesos", "mesos-master", "mesos-agent", "mesos-local", "mesos-execute", "mesos-log", "mesos-migrate", "mesos-preflight", "mesos-executor",
     "mesos-plugin", "mesos-default-executor", "mesos-docker-executor", "mesos-containerizer", "mesos-io-switchboard", "mesos-logrotate-logger",
@@ -126,45 +125,22 @@ def test_the_readme_names_the_release():
     assert f"This is release {(REPOSITORY / 'RELEASE').read_text().strip()} " in README.read_text()
 
 
-def released_paths():
-    """Each page, with the texts that its readers come for."""
-    lines = RELEASED_PATHS.read_text().splitlines()
-    rows = [line.split(" | ") for line in lines if " | " in line and not line.startswith("#")]
-    return {path: subjects for path, *subjects in rows}
-
-
 @pytest.mark.extra
 def test_pages_that_programs_and_scripts_name_exist():
     found = subprocess.check_output(["git", "grep", "-ohIE", r"\bdocs/[a-z/-]+\.md", "src", "scripts"], cwd=REPOSITORY, text=True)
     assert [name for name in set(found.split()) if not (REPOSITORY / name).exists()] == []
 
 
-def test_the_table_of_released_paths_has_every_page_that_users_are_sent_to():
-    texts = [text for path in REPOSITORY.glob("src/*/src/**/*.rs") for text in messages(path)]
-    shipped = ["docs/reference/flags.md", "scripts/packaging/*/*.yml", "src/libmesos/include/*/*", "src/plugins/proto/**/*.proto"]
-    texts += [path.read_text() for pattern in shipped for path in REPOSITORY.glob(pattern) if path.is_file()]
-
-    named = {path for text in texts for path in re.findall(r"(?<!\.\./)\bdocs/([\w/-]+\.md)", text)}
-    runbooks = (REPOSITORY / "src/outcomes/src/runbooks.rs").read_text()
-    named |= {f"runbooks/{name}.md" for name in re.findall(r'\("\w+", "([\w-]+)"\),', runbooks)}
-    assert {"forks.md", "operate/fleet-playbook.md", "runbooks/volume-data.md"} <= named
-    assert named - released_paths().keys() == set(), "add them to scripts/docs/released-paths.txt"
-
-
-def test_each_released_path_has_its_subjects():
-    for path, subjects in released_paths().items():
-        text = (REPOSITORY / "docs" / path).read_text()
-        assert [subject for subject in subjects if subject not in text] == [], path
-
-
-def test_the_changelog_leads_from_each_merged_page_to_its_successor():
-    merged = re.findall(r"(?m)^(\S+) -> (\S+)$", RELEASED_PATHS.read_text())
-    entries = (REPOSITORY / "CHANGELOG.md").read_text().split("\n* ")
-    for path, successor in merged:
-        assert not path.startswith("runbooks/"), "the previous release's daemons still name it"
-        assert successor in released_paths()
-        name = path.rpartition("/")[2]
-        assert any(f"`{name}`" in entry and f"(docs/{successor})" in entry for entry in entries), path
+@pytest.mark.extra
+def test_the_runbooks_that_this_and_the_previous_release_name_exist():
+    """Daemons that are not yet upgraded still send their readers there."""
+    table = "src/outcomes/src/runbooks.rs"
+    commit = subprocess.check_output([REPOSITORY / "scripts/internal/build-last-release", "--commit"], text=True).strip()
+    released = subprocess.check_output(["git", "show", f"{commit}:{table}"], cwd=REPOSITORY, text=True)
+    for text in released, (REPOSITORY / table).read_text():
+        names = re.findall(r'\("\w+", "([\w-]+)"\),', text)
+        assert "agent-lost" in names
+        assert [name for name in names if not (REPOSITORY / f"docs/runbooks/{name}.md").exists()] == []
 
 
 def expand_braces(path):

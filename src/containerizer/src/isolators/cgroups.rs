@@ -34,7 +34,7 @@ use crate::error::Error;
 use crate::host::cgroup_access::CgroupLack;
 use crate::host::cgroups::{self, Settings};
 use crate::isolator::{Dependency, Isolator, Limited, Operation, Processes, Recovered, Service, Update};
-use crate::files::{checkpoint, paths, sandbox};
+use crate::files::sandbox;
 use crate::{Config, ContainerId, Isolation};
 
 /// One hierarchy and the controllers in it that are used.
@@ -48,7 +48,6 @@ struct Mounted {
 #[derive(Debug)]
 pub struct Cgroups {
     settings: Settings,
-    runtime_dir: PathBuf,
     mounted: Vec<Mounted>,
     /// The v1 hierarchy of the Linux launcher.
     freezer: Option<Hierarchy>,
@@ -134,8 +133,7 @@ impl Cgroups {
         }
         let freezer = hierarchies.find("freezer").filter(|freezer| freezer.version == Version::V1);
         let systemd = (config.systemd && freezer.is_some()).then(|| settings.systemd_hierarchy());
-        let runtime_dir = config.runtime_dir.clone();
-        Ok(Cgroups { settings, runtime_dir, mounted, freezer, systemd, nesting: Mutex::default(), containers: Mutex::default() })
+        Ok(Cgroups { settings, mounted, freezer, systemd, nesting: Mutex::default(), containers: Mutex::default() })
     }
 
     fn containers(&self) -> MutexGuard<'_, HashMap<ContainerId, BTreeSet<&'static str>>> {
@@ -191,18 +189,6 @@ impl Cgroups {
         let Some(unified) = self.unified() else { return Ok(()) };
         let cgroup = unified.hierarchy.cgroup(self.path(owner));
         sharing::copy_limits(&cgroup, &self.sharers(owner, &cgroup))
-    }
-
-    /// Earlier releases gave other CPU weights. The agent updates the containers of executors when these reconnect.
-    fn reweigh_standalone(&self, id: &ContainerId) -> Result<(), Error> {
-        let runtime = paths::container(&self.runtime_dir, &id.to_string());
-        if self.unified().is_none() || !runtime.join(paths::STANDALONE).exists() {
-            return Ok(());
-        }
-        let config: Option<ContainerConfig> = checkpoint::read_message(&runtime.join(paths::CONFIG)).map_err(Error::from)?;
-        let cpu = self.subsystems(id).unwrap_or_default().into_iter().find(|(subsystem, _)| subsystem.name() == "cpu");
-        let (Some(config), Some((cpu, cgroup))) = (config, cpu) else { return Ok(()) };
-        Ok(cpu.update(id, &cgroup, &Resources::from_proto(&config.resources), &config.limits)?)
     }
 
     fn recover_one(&self, id: &ContainerId) -> Result<(), Error> {
@@ -264,9 +250,6 @@ impl Isolator for Cgroups {
         let own = containers.iter().filter(|container| !shares_cgroups(container.id, container.info));
         let errors: Vec<Error> = own.filter_map(|container| self.recover_one(container.id).err()).collect();
         together("Failed to recover active containers", ";", errors)?;
-        for Recovered { id, .. } in containers {
-            self.reweigh_standalone(id).unwrap_or_else(|error| tracing::warn!("Container {id} keeps its CPU weight: {error}"));
-        }
         let errors: Vec<Error> = orphans.iter().filter_map(|id| self.recover_one(id).err()).collect();
         together("Failed to recover orphan containers", ";", errors)
     }

@@ -12,9 +12,6 @@ use proto::mesos::Secret;
 use proto::mesos::environment::{Variable, variable};
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 
-/// Up to this size in total, a task's secret variables are also in `task_environment`, where earlier releases look for them.
-const LARGEST_DUPLICATE: usize = 16 << 10;
-
 /// The variables of a container whose values come from a resolver, with their references.
 #[derive(Debug, Default)]
 pub(crate) struct ResolvedVariables(BTreeMap<String, Secret>);
@@ -87,13 +84,10 @@ impl ResolvedVariables {
             .filter(|_| !self.0.is_empty())
         {
             let values = secrets::encode(secrets::variables(&resolved.command_info));
-            // All of `info` must fit into one variable of 128 KiB.
-            if values.len() > LARGEST_DUPLICATE {
-                let duplicates = withheld
-                    .variables
-                    .iter_mut()
-                    .filter(|one| self.0.contains_key(&one.name));
-                duplicates.for_each(|one| one.value = None);
+            // All of `info` must fit into one variable of 128 KiB, so it has each value once.
+            let duplicates = withheld.variables.iter_mut();
+            for duplicate in duplicates.filter(|one| self.0.contains_key(&one.name)) {
+                duplicate.value = None;
             }
             info.environment
                 .get_or_insert_default()

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use libprocess::http::{Endpoint, HeaderName, Query, Request, Response, Router};
+use libprocess::http::{Endpoint, Query, Request, Response, Router};
 use libprocess::processes::HelpText;
 use master_core::{Force, KillTask, OperatorCall};
 use proto::mesos::{DurationInfo, KillPolicy};
@@ -15,9 +15,6 @@ const PARAMETERS: &str = "POST a form with 'framework_id' and 'task_id'. With 'a
     'force=true' destroys the container of the task's executor, with all its tasks. That returns 409 if the agent is not connected, \
     or if more tasks than 'max_tasks' would end. \
     Returns 202 if the kill is sent or waits for the agent, 200 if the task has already ended, and 400 if it is unknown.";
-
-/// Tells clients that `force` is understood. The `mesos` of release 0.10.0 demands it.
-const OPTIONS: HeaderName = HeaderName::from_static("mesos-kill-options");
 
 pub fn routes(router: Router, context: &Arc<Context>) -> Router {
     let context = context.clone();
@@ -34,7 +31,7 @@ async fn kill(context: Arc<Context>, request: Request) -> Response {
         return response;
     }
     if let Err(response) = posted(&request) {
-        return response.with_header(OPTIONS, "force");
+        return response;
     }
     let form = match Query::parse(&String::from_utf8_lossy(&request.body)) {
         Ok(form) => form,

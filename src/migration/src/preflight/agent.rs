@@ -154,7 +154,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     match found {
         Ok(found) => {
             if let Some((tls, agent)) = tls.as_ref().zip(found.slave.as_ref()) {
-                tls.running_executors(agent, &flags, report).await;
+                tls.running_executors(agent, report).await;
             }
 
             if let Some(config) = containers {

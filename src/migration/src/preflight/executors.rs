@@ -32,7 +32,7 @@ pub struct Executor {
     pub recovery_timeout: Option<String>,
     pub is_in_agents_container: bool,
     pub killing_unit: Option<String>,
-    /// It starts a TLS relay for each connection, as executors did until release 0.6.0.
+    /// It starts a TLS relay for each connection, in a mode that our relay no longer has.
     pub starts_relays: bool,
     /// It has our TLS relay, which rereads the certificate, key and CAs.
     pub has_relay: bool,

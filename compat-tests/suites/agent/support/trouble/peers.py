@@ -39,12 +39,6 @@ EXCUSES = [
         page="frameworks/statuses.md",
         text="A launch on a disk that hangs | TASK_DROPPED after [1 minute]",
     ),
-    Excuse(
-        cells=["frozen-45s", "frozen-100s"],
-        facts=["sick-task ended during the trouble"],
-        page="reference/shortages.md",
-        text="failed health checks do not count towards a kill",
-    ),
 ]
 
 

@@ -1,13 +1,10 @@
 //! TLS between an agent and its executors, which have their own settings.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::path::Path;
 
 use agent::flags::AgentFlags;
-use agent_core::config::MAX_EXECUTOR_REREGISTRATION_TIMEOUT;
 use agent_core::recovered::{RecoveredRun, RecoveredSlave};
 use cli::mesos::output::escaped;
 use libprocess::Config;
@@ -77,17 +74,8 @@ impl Check {
     }
 
     /// Tries the executors that must reconnect after the restart.
-    pub async fn running_executors(
-        &self,
-        agent: &RecoveredSlave,
-        flags: &AgentFlags,
-        report: &mut Report,
-    ) {
+    pub async fn running_executors(&self, agent: &RecoveredSlave, report: &mut Report) {
         let processes = executors::find(&agent.id.to_string());
-        if processes.values().any(|process| process.starts_relays) {
-            warn_of_slow_relays(flags, report);
-        }
-
         let (mut trials, mut with_newer_files) = (Vec::new(), Vec::new());
         // The check of the tasks has named the executors whose processes cannot be read.
         for Run { key, run, .. } in checkpoints::runs(agent) {
@@ -125,6 +113,14 @@ impl Check {
         with_newer_files: &mut Vec<PeerTrial>,
         report: &mut Report,
     ) -> Vec<PeerTrial> {
+        if executor.starts_relays {
+            report.problem(format!(
+                "{name} is of release 0.6.0 or earlier, and cannot reconnect with TLS, so a \
+                 restart would end its tasks. Relaunch them, or drain the agent first"
+            ));
+            return Vec::new();
+        }
+
         let pid = executor.pid;
         let process = Settings::of_process(pid).ok();
         let variables = process.map(|found| found.environment).unwrap_or_default();
@@ -136,17 +132,6 @@ impl Check {
         let agent = agent_pid.and_then(|pid| address_in(pid));
         let config = tls_settings(variables);
         if config.is_none() && self.config.support_downgrade {
-            return Vec::new();
-        }
-
-        if executor.starts_relays
-            && let Some(defect) = config.clone().and_then(|config| file_defect(pid, config))
-        {
-            report.problem(format!(
-                "{name} reads its TLS files to reconnect, so a restart would end its tasks: {}. \
-                 Restore the files, or drain the agent first",
-                escaped(&defect)
-            ));
             return Vec::new();
         }
 
@@ -208,46 +193,8 @@ impl Check {
     }
 }
 
-fn warn_of_slow_relays(flags: &AgentFlags, report: &Report) {
-    if flags.executors.executor_reregistration_timeout < MAX_EXECUTOR_REREGISTRATION_TIMEOUT {
-        report.warn(
-            "running executors of release 0.6.0 or earlier start a TLS relay to reconnect, so a \
-             short timeout may end their tasks that are at a CPU limit: set \
-             --executor_reregistration_timeout=15secs",
-        );
-    }
-}
-
 fn tls_settings(variables: BTreeMap<String, String>) -> Option<TlsConfig> {
     Some(Config::from_vars(variables).ok()?.tls).filter(|config| config.enabled)
-}
-
-/// Why a new relay of that process could not load its files. `None` also if this user cannot tell.
-fn file_defect(pid: u32, mut config: TlsConfig) -> Option<String> {
-    // A relay starts without the directory, and reads the CA file only if it verifies.
-    config.ca_dir = None;
-    if !config.verify_server_cert && !config.require_client_cert {
-        config.ca_file = None;
-    }
-
-    let paths = [&config.cert_file, &config.key_file, &config.ca_file];
-    let mut are_readable = true;
-    for path in paths.into_iter().flatten() {
-        let resolved = as_seen_by(pid, path);
-        match fs::metadata(&resolved) {
-            Ok(found) if found.is_file() && File::open(&resolved).is_ok() => {}
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                return Some(format!("{path} is missing"));
-            }
-            _ => are_readable = false,
-        }
-    }
-    if !are_readable {
-        return None;
-    }
-
-    let config = with_files_of(pid, config.at_lowest_security_level())?;
-    Tls::new(&config).err().map(|error| error.to_string())
 }
 
 /// Resolves the paths as that process does. `None` if a file is missing, or could block a read.
