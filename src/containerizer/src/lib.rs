@@ -117,6 +117,7 @@ pub use isolators::row::KernelFeature;
 pub use isolators::volume_csi::PluginVolumes;
 pub use isolators::volume_groups::VolumeGroupSettings;
 pub use launch::secrets::value as secret_value;
+pub use placement::forecast;
 pub use recovery::{Kind, Recoverable};
 pub use secrets::{FileResolver, SecretResolver, VaultResolver, check_docker_check, check_docker_volumes, docker_variables};
 pub use steps::cut_off_volumes::{describe as describe_cut_off, recorded as cut_off_volumes};

@@ -7,7 +7,9 @@
 //!
 //! | Module | Job |
 //! |---|---|
-//! | `site` | Which paths a container can have a volume at |
+//! | `rules` | Which paths a container can have a volume at |
+//! | `site` | What is at such a path in the sandbox or the image |
+//! | `forecast` | What the rules mean for a task that is not launched yet |
 //! | `executor` | The volumes of a top-level container |
 //! | `nested` | The volumes that a nested container gets from its parent |
 //! | `reach` | Which of those a PARENT volume leads to |
@@ -21,12 +23,14 @@
 pub(crate) mod access;
 pub(crate) mod contents;
 pub(crate) mod executor;
+pub mod forecast;
 pub(crate) mod lasting;
 pub(crate) mod nested;
 mod obstacle;
 pub(crate) mod reach;
 pub(crate) mod read_only;
 mod role_directory;
+pub(crate) mod rules;
 pub(crate) mod site;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -37,7 +41,7 @@ use proto::mesos::{Resource, Volume, executor_info};
 use resources::unmounted::is_mountable;
 
 pub(crate) use self::lasting::Skipped;
-pub(crate) use self::obstacle::Obstacle;
+pub use self::obstacle::VolumeObstacle;
 use crate::error::Error;
 use crate::isolators::filesystem_posix::{has_same_directory, persistence_id};
 
@@ -47,7 +51,7 @@ pub(crate) struct Placement {
     /// As the task or the executor asked for it.
     pub resource: Resource,
     /// The volume's path in the sandbox of the top-level container.
-    pub place: Result<String, Obstacle>,
+    pub place: Result<String, VolumeObstacle>,
     /// The volume stays out, and its task has yet to be admitted without it.
     pub is_pending: bool,
     /// A nested container has a link to the volume, but its user may not write there.
@@ -55,7 +59,7 @@ pub(crate) struct Placement {
 }
 
 impl Placement {
-    pub fn new(resource: Resource, place: Result<String, Obstacle>) -> Placement {
+    pub fn new(resource: Resource, place: Result<String, VolumeObstacle>) -> Placement {
         Placement {
             resource,
             place,
@@ -116,7 +120,7 @@ impl Placement {
         Some(obstacle.warning(&self.name(), asked_path(&self.resource)))
     }
 
-    pub fn refusal(&self, obstacle: &Obstacle) -> Error {
+    pub fn refusal(&self, obstacle: &VolumeObstacle) -> Error {
         obstacle.refusal(&self.name(), asked_path(&self.resource))
     }
 
@@ -189,7 +193,7 @@ impl Placements {
         // An update has each shared volume once, with the path of one task.
         Some(Placement {
             is_pending: true,
-            ..Placement::new(volume.clone(), Err(Obstacle::SharedPath))
+            ..Placement::new(volume.clone(), Err(VolumeObstacle::SharedPath))
         })
     }
 

@@ -1,5 +1,5 @@
 //! What is due when. A timer that fired late, or for something that is gone, finds out by looking at
-//! the state: nothing needs to be cancelled.
+//! the state, so clearing it is optional.
 
 use std::collections::BTreeSet;
 

@@ -8,7 +8,6 @@
 //! |---|---|
 //! | `agent` | The settings of an agent that matter |
 //! | `group` | An executor with its tasks |
-//! | `obstacle` | Why a launch fails, and the remedy |
 //! | `persistent` | The persistent volumes that an agent of this release refuses |
 //! | `requested` | The same for the volumes of a `ContainerInfo` |
 //! | `read_only` | The volumes whose mode RO starts to hold |
@@ -17,7 +16,6 @@
 
 mod agent;
 mod group;
-mod obstacle;
 mod persistent;
 mod read_only;
 mod requested;
@@ -26,12 +24,12 @@ mod skipped;
 mod tests;
 mod users;
 
+pub use containerizer::forecast::{DockerObstacle, VolumeObstacle};
 use guards::Guard;
 use resources::unmounted::is_mountable;
 
 pub use self::agent::{Agent, Isolators, LAST_THAT_RUNS_WITHOUT, Local, Origin};
 pub use self::group::{Group, Launch, ended, groups};
-pub use self::obstacle::Obstacle;
 pub use self::skipped::{Cause, Skipped};
 pub use self::users::SHARE_BY_GROUP;
 use crate::workload::{Volume, is_within};
@@ -117,7 +115,12 @@ impl Concern {
     }
 
     /// `place` has the data of the running task, unless that is in the volume.
-    pub fn refused(agent: &Agent, volume: &Wanted, why: &Obstacle, place: Option<&str>) -> Concern {
+    pub fn refused(
+        agent: &Agent,
+        volume: &Wanted,
+        why: &VolumeObstacle,
+        place: Option<&str>,
+    ) -> Concern {
         let guard = Guard::LastingVolumes.name();
         let (cause, effect, escape) = match agent.is_guarded {
             true => (
@@ -174,7 +177,7 @@ impl Launch<'_> {
         concerns
     }
 
-    fn refused(&self, isolators: Isolators) -> Vec<(Wanted, Obstacle)> {
+    fn refused(&self, isolators: Isolators) -> Vec<(Wanted, VolumeObstacle)> {
         let mut refused = persistent::refused(self, isolators);
         refused.extend(requested::refused(self, isolators));
         refused
@@ -190,7 +193,8 @@ impl Launch<'_> {
 
         // No release mounts what this one refuses, unless the volume's disk is the obstacle.
         let refused = self.refused(self.agent.running).into_iter();
-        let unmounted = refused.filter(|(_, obstacle)| *obstacle != Obstacle::InAgentsContainer);
+        let unmounted = refused
+            .filter(|(_, obstacle)| !matches!(obstacle, VolumeObstacle::InAgentsContainer(_)));
         found.extend(unmounted.map(|(volume, _)| self.lack(volume, None)));
 
         if origin != Origin::Current {

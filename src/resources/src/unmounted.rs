@@ -5,6 +5,9 @@ use std::fmt;
 
 use proto::mesos::resource::DiskInfo;
 
+/// What the agent itself keeps in a sandbox.
+pub const SANDBOX_ENTRIES: [&str; 3] = ["containers", "stderr", "stdout"];
+
 /// Whether this `container_path` is a plain name, which every release mounts.
 pub fn is_mountable(path: &str) -> bool {
     !path.contains('/') && !matches!(path, "" | "." | "..")

@@ -31,7 +31,7 @@ use crate::Config;
 use crate::concurrency::blocking::{self, Dependency};
 use crate::concurrency::queues::Job;
 use crate::error::Error;
-use crate::placement::{Obstacle, Placement, Placements, Skipped};
+use crate::placement::{Placement, Placements, Skipped, VolumeObstacle};
 use crate::steps::confinement::host_path;
 
 /// Between two attempts, while the Docker daemon is down.
@@ -90,14 +90,14 @@ impl Outcome {
         if let Some(asked) = volume.disk.as_mut().and_then(|disk| disk.volume.as_mut()) {
             asked.container_path = path.display().to_string();
         }
-        let place = Err(Obstacle::Docker(obstacle));
+        let place = Err(VolumeObstacle::Docker(obstacle));
         self.placements.push(Placement::new(volume, place));
     }
 
     fn skip(&mut self, path: &Path, obstacle: DockerObstacle) {
         self.skipped.push(Skipped {
             path: path.display().to_string(),
-            obstacle: Obstacle::Docker(obstacle),
+            obstacle: VolumeObstacle::Docker(obstacle),
         });
     }
 

@@ -15,7 +15,7 @@ use super::volumes::obstacle::DockerObstacle;
 use super::volumes::sources::covers_data;
 use crate::Config;
 use crate::isolators::filesystem_posix::persistence_id;
-use crate::placement::site::Target;
+use crate::placement::rules::Target;
 use crate::placement::{Placement, asked_path, executor};
 
 /// A mount that covers lasting data.

@@ -32,8 +32,9 @@ use crate::host::helper;
 use crate::isolators::filesystem_linux::FilesystemLinux;
 use crate::isolators::filesystem_posix::volume_path;
 use crate::isolators::shared_mounts;
-use crate::placement::site::{self, DockerObstacles, Site, overlap};
-use crate::placement::{self, Obstacle, Placement, asked_path, persistent};
+use crate::placement::rules::{self, DockerRun, mounts_anywhere};
+use crate::placement::site::{DockerObstacles, Site};
+use crate::placement::{self, Placement, VolumeObstacle, asked_path, persistent};
 use crate::steps::volumes::{self, Placed};
 
 const MAY_NOT_MOUNT: &str = "The agent must run as root to mount. If it runs in a container, start \
@@ -64,43 +65,28 @@ fn obstacles(agent: &Config, target: &Target, config: &ContainerConfig) -> Docke
     let Some(info) = image::docker_info(config) else {
         return obstacles;
     };
+    let run = DockerRun {
+        has_mesos_image: target.settings.mesos_image.is_some(),
+        parameters: &info.parameters,
+    };
 
     for volume in persistent(&config.resources) {
-        let parsed = site::Target::parse(asked_path(volume), Some(&agent.sandbox_directory));
-        let Ok(site::Target::Image(path)) = parsed else {
+        let parsed = rules::Target::parse(asked_path(volume), Some(&agent.sandbox_directory));
+        let Ok(rules::Target::Image(path)) = parsed else {
             continue;
         };
 
         let source = volume_path(&agent.work_dir, volume).unwrap_or_default();
-        let obstacle = if path.contains([':', '\0']) || source.to_string_lossy().contains(':') {
-            impossible("Docker cannot mount a path with a colon")
-        } else if target.settings.mesos_image.is_some() {
-            // That image can have any executor, and the agent's paths need not be Docker's.
-            impossible("an absolute path does not work with --docker_mesos_image")
-        } else if has_foreign_executor(agent, target) {
-            Obstacle::Docker(DockerObstacle::ForeignExecutor)
-        } else if info.parameters.iter().any(|one| may_mount_near(one, &path)) {
-            Obstacle::OtherVolume
-        } else {
-            continue;
+        let obstacle = match run.check(&source.to_string_lossy(), &path) {
+            Err(obstacle) => obstacle,
+            Ok(()) if has_foreign_executor(agent, target) => {
+                VolumeObstacle::Docker(DockerObstacle::ForeignExecutor)
+            }
+            Ok(()) => continue,
         };
         obstacles.insert(path, obstacle);
     }
     obstacles
-}
-
-fn impossible(reason: &str) -> Obstacle {
-    Obstacle::Impossible(reason.to_owned())
-}
-
-/// Whether an option of `docker run` may mount something at `path`, above it or below it.
-fn may_mount_near(parameter: &Parameter, path: &str) -> bool {
-    let mount = docker::Mount::of_parameter(parameter);
-    mounts_anywhere(parameter) || mount.is_some_and(|mount| overlap(mount.at, path))
-}
-
-fn mounts_anywhere(parameter: &Parameter) -> bool {
-    parameter.key == "volumes-from"
 }
 
 /// Mounts the persistent volumes in the sandbox, and finds the options of `docker run` for the
@@ -132,11 +118,11 @@ pub fn mount(
 
     match sight(agent, target, &site, &placements)? {
         Sight::Sees => {}
-        Sight::Misses => take_out(agent, config, &mut placements, &Obstacle::Unseen)?,
+        Sight::Misses => take_out(agent, config, &mut placements, &VolumeObstacle::Unseen)?,
         Sight::Unknown => match bypass_sandbox(agent, target, config, &placements) {
             Ok(direct) => parameters.extend(direct),
             Err(error) => {
-                let obstacle = Obstacle::Docker(DockerObstacle::MayBeUnseen(error.into()));
+                let obstacle = VolumeObstacle::Docker(DockerObstacle::MayBeUnseen(error.into()));
                 take_out(agent, config, &mut placements, &obstacle)?;
             }
         },
@@ -204,8 +190,8 @@ fn choose_backing(
 /// Docker gets a volume with an absolute path from its own directory instead.
 fn is_in_sandbox(agent: &Config, placement: &Placement) -> bool {
     let asked = asked_path(&placement.resource);
-    let asked = site::Target::parse(asked, Some(&agent.sandbox_directory));
-    placement.place.is_ok() && !matches!(asked, Ok(site::Target::Image(_)))
+    let asked = rules::Target::parse(asked, Some(&agent.sandbox_directory));
+    placement.place.is_ok() && !matches!(asked, Ok(rules::Target::Image(_)))
 }
 
 /// Whether Docker sees the volumes in the sandbox.
@@ -263,7 +249,7 @@ fn take_out(
     agent: &Config,
     config: &ContainerConfig,
     placements: &mut [Placement],
-    obstacle: &Obstacle,
+    obstacle: &VolumeObstacle,
 ) -> Result<(), Error> {
     // The mount points stay, because a task that runs without its volume writes there.
     let sandbox = sandbox::hold(Path::new(&config.directory))?;
@@ -307,7 +293,7 @@ fn mount_one(
     if let Ok(path) = &placement.place {
         let _ = sandbox::hold(directory).and_then(|sandbox| sandbox.remove(path));
     }
-    placement.place = Err(Obstacle::Impossible(error.into()));
+    placement.place = Err(VolumeObstacle::Impossible(error.into()));
     Ok(())
 }
 
@@ -323,30 +309,5 @@ fn volume_option(source: &Path, at: &Path, is_writable: bool) -> Parameter {
     Parameter {
         key: "volume".to_owned(),
         value: format!("{}:{}:{mode}", source.display(), at.display()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_options_of_docker_run_count_with_their_target_and_not_their_source() {
-        let cases = [
-            ("volume", "/host:/db/data:ro", true),
-            ("volume", "/db", true),
-            ("volume", "/db:/elsewhere", false),
-            ("tmpfs", "/db/data/tmp:size=1m", true),
-            ("mount", "type=bind,src=/x,dst=/db/data", true),
-            ("mount", "type=bind,src=/db/data,dst=/x", false),
-            ("workdir", "/db/data", false),
-        ];
-        for (key, value, expected) in cases {
-            let parameter = Parameter {
-                key: key.to_owned(),
-                value: value.to_owned(),
-            };
-            assert_eq!(may_mount_near(&parameter, "/db/data"), expected, "{value}");
-        }
     }
 }

@@ -7,20 +7,12 @@
 use proto::mesos::{Resource, Volume};
 use resources::unmounted::is_mountable;
 
-use super::obstacle::{Obstacle, Problem, settle};
-use super::site::{Occupant, Site, Target, overlap};
+use super::obstacle::{Problem, VolumeObstacle, settle};
+use super::rules::{Route, Target, Tenant, overlap, precedence};
+use super::site::{Occupant, Site};
 use super::{Placement, access, asked_path, persistent, role_directory, volume_of};
 use crate::error::{Error, ErrorKind};
 use crate::isolators::filesystem_posix::persistence_id;
-
-/// Whose a volume is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Tenant {
-    /// The container's own, or that of the one task that the container was made for.
-    Container,
-    /// That of a task which its executor may outlive, so it has to be removable.
-    Task,
-}
 
 pub(super) fn staged_path(volume: &Resource) -> String {
     format!(".persistent-volume-{}", persistence_id(volume))
@@ -83,10 +75,7 @@ fn add(
     mut placements: Vec<Placement>,
     mut wanted: Vec<(&Resource, Tenant)>,
 ) -> Result<Vec<Placement>, Error> {
-    // Of two volumes that overlap, the one that every release has mounted has the data.
-    wanted.sort_by_key(|(volume, tenant)| {
-        (!is_mountable(asked_path(volume)), *tenant == Tenant::Task)
-    });
+    wanted.sort_by_key(|(volume, tenant)| precedence(asked_path(volume), *tenant));
 
     for (volume, tenant) in wanted {
         if !placements.iter().any(|one| one.answers(volume)) {
@@ -121,7 +110,7 @@ fn place(
         Ok(place) => place.and_then(|path| site.check_directory(volume).map(|()| path)),
         // An error would end the executor's other tasks. A lack of descriptors is retried.
         Err(error) if tenant == Tenant::Task && error.kind() != ErrorKind::NoDescriptors => {
-            Err(Obstacle::Failed(error.into()))
+            Err(VolumeObstacle::Failed(error.into()))
         }
         Err(error) => return Err(error),
     };
@@ -138,17 +127,8 @@ fn choose(
     volume: &Resource,
     tenant: Tenant,
 ) -> Result<String, Problem> {
-    if site.docker.is_some() && tenant == Tenant::Task {
-        return Err(Obstacle::TaskInDocker.into());
-    }
-
-    let direct = choose_direct(site, others, volume, tenant);
-
-    // A task in a group has a sandbox and an image of its own, so its path may be free there.
-    match direct {
-        Err(Problem::Obstacle(_)) if is_group(site) && tenant == Tenant::Task => {
-            stage(site, others, volume)
-        }
+    match choose_direct(site, others, volume, tenant) {
+        Err(Problem::Obstacle(_)) if site.outline().stages(tenant) => stage(site, others, volume),
         direct => direct,
     }
 }
@@ -159,34 +139,10 @@ fn choose_direct(
     volume: &Resource,
     tenant: Tenant,
 ) -> Result<String, Problem> {
-    let asked = asked_path(volume);
-    if is_always_mounted(site, asked) {
-        // No link can replace the files that other tasks of the group share at that path.
-        if is_group(site) && tenant == Tenant::Task && !site.mounts {
-            return claim(site, others, volume, asked.to_owned());
-        }
-
-        // The task would write into the other volume. In Apache Mesos, the second link fails.
-        let mut linked = others.iter().filter(|_| !site.mounts);
-        if linked.any(|one| one.place.as_deref() == Ok(asked) && !one.is_of(volume)) {
-            return Err(Obstacle::Occupied.into());
-        }
-
-        check_others(others, volume, asked)?;
-        if tenant == Tenant::Task {
-            site.check_name(asked, volume)?;
-        }
-        return Ok(asked.to_owned());
-    }
-
-    match site.target(asked)? {
-        Target::Sandbox(path) => {
-            site.check_volumes(&path, site.container_volumes())?;
-            claim(site, others, volume, path)
-        }
-        Target::Image(_) if tenant == Tenant::Task => Err(Obstacle::AbsoluteForTask.into()),
-        Target::Image(path) => {
-            site.check_volumes(&path, site.container_volumes())?;
+    match site.outline().route(asked_path(volume), tenant)? {
+        Route::AsAsked => choose_as_asked(site, others, volume, tenant),
+        Route::To(Target::Sandbox(path)) => claim(site, others, volume, path),
+        Route::To(Target::Image(path)) => {
             site.check_volumes(&path, &in_image(site, others))?;
             site.prepare_image(&path)?;
             stage(site, others, volume)
@@ -194,11 +150,30 @@ fn choose_direct(
     }
 }
 
-/// Whether Apache Mesos mounts such a volume too. Its tasks count on that, whatever is at the path.
-fn is_always_mounted(site: &Site<'_>, path: &str) -> bool {
-    let is_custom_in_docker = site.docker.is_some() && site.config.task_info.is_none();
-    let is_needed = matches!(path, "stdout" | "stderr") || (path == "containers" && is_group(site));
-    is_mountable(path) && !is_needed && !is_custom_in_docker
+fn choose_as_asked(
+    site: &Site<'_>,
+    others: &[Placement],
+    volume: &Resource,
+    tenant: Tenant,
+) -> Result<String, Problem> {
+    let asked = asked_path(volume);
+
+    // No link can replace the files that other tasks of the group share at that path.
+    if is_group(site) && tenant == Tenant::Task && !site.mounts {
+        return claim(site, others, volume, asked.to_owned());
+    }
+
+    // The task would write into the other volume. In Apache Mesos, the second link fails.
+    let mut linked = others.iter().filter(|_| !site.mounts);
+    if linked.any(|one| one.place.as_deref() == Ok(asked) && !one.is_of(volume)) {
+        return Err(VolumeObstacle::Occupied.into());
+    }
+
+    check_others(others, volume, asked)?;
+    if tenant == Tenant::Task {
+        site.check_name(asked, volume)?;
+    }
+    Ok(asked.to_owned())
 }
 
 fn is_group(site: &Site<'_>) -> bool {
@@ -233,14 +208,14 @@ fn is_mounted(site: &Site<'_>, occupant: Occupant) -> bool {
     occupant == Occupant::Volume || (occupant == Occupant::Mount && site.mounts)
 }
 
-fn check_others(others: &[Placement], volume: &Resource, path: &str) -> Result<(), Obstacle> {
+fn check_others(others: &[Placement], volume: &Resource, path: &str) -> Result<(), VolumeObstacle> {
     // Tasks can spell the path of a shared volume differently.
     let is_other = |one: &&Placement| one.place.as_deref() != Ok(path) || !one.is_of(volume);
     let others = others.iter().filter(is_other);
 
     let mut places = others.filter_map(|one| one.place.as_ref().ok());
     if places.any(|place| overlap(place, path)) {
-        return Err(Obstacle::OtherVolume);
+        return Err(VolumeObstacle::OtherVolume);
     }
     Ok(())
 }
@@ -298,7 +273,7 @@ pub fn after_restart(site: &Site<'_>, resources: &[Resource]) -> Result<Vec<Plac
             // mount reaches a running Docker container.
             let is_restored = path == asked_path(volume)
                 && site.docker.is_none()
-                && is_always_mounted(site, path)
+                && site.outline().is_always_mounted(path)
                 && (site.mounts || *occupant == Occupant::Nothing);
             *occupant == Occupant::Volume
                 || ((is_mounted(site, *occupant) || is_restored)
@@ -318,11 +293,11 @@ pub fn after_restart(site: &Site<'_>, resources: &[Resource]) -> Result<Vec<Plac
 }
 
 /// The path alone can show that the next launch fails. A group's task has an image of its own.
-fn why_missing(site: &Site<'_>, volume: &Resource) -> Obstacle {
+fn why_missing(site: &Site<'_>, volume: &Resource) -> VolumeObstacle {
     let obstacle = site.target(asked_path(volume)).err();
     obstacle
         .filter(|_| !is_group(site))
-        .unwrap_or(Obstacle::StartedWithout)
+        .unwrap_or(VolumeObstacle::StartedWithout)
 }
 
 /// An absolute path can also name a directory in the sandbox.

@@ -14,8 +14,8 @@ use proto::mesos::volume::Mode;
 use proto::mesos::volume::source::{self, sandbox_path};
 
 use super::reach::{self, plain};
-use super::site::overlap;
-use super::{Obstacle, Placement};
+use super::rules::overlap;
+use super::{Placement, VolumeObstacle};
 use crate::Config;
 use crate::error::Error;
 use crate::isolators::{docker_volume, volume_csi};
@@ -26,7 +26,7 @@ use crate::steps::confinement::host_path;
 pub(crate) struct Skipped {
     /// Its `container_path`.
     pub path: String,
-    pub obstacle: Obstacle,
+    pub obstacle: VolumeObstacle,
 }
 
 impl Skipped {
@@ -56,9 +56,11 @@ impl Asking<'_> {
             let obstacle = match isolator_of(volume).filter(|name| !is_isolated(name)) {
                 Some(name) => self
                     .is_lasting(volume)
-                    .then_some(Obstacle::NeedsIsolator(name)),
-                None if self.is_covered(volume) => Some(Obstacle::OtherVolume),
-                None => self.misses_mount(volume).then_some(Obstacle::Indirect),
+                    .then_some(VolumeObstacle::NeedsIsolator(name)),
+                None if self.is_covered(volume) => Some(VolumeObstacle::OtherVolume),
+                None => self
+                    .misses_mount(volume)
+                    .then_some(VolumeObstacle::Indirect),
             };
             Some(Skipped {
                 path: volume.container_path.clone(),

@@ -12,17 +12,16 @@ use proto::mesos::volume::Mode;
 use proto::mesos::{Resource, Volume};
 use resources::unmounted::is_mountable;
 
-use super::obstacle::{Obstacle, Problem, settle};
+use super::obstacle::{Problem, VolumeObstacle, settle};
 use super::reach::{self, Reach, parent_path};
 use super::read_only::{self, Link};
-use super::site::{Site, Target};
+use super::rules::{Outline, Target};
+use super::site::Site;
 use super::{Placement, access, asked_path, is_read_only, persistent, placement_in};
 use crate::error::Error;
 use crate::files::sandbox;
 use crate::isolators::filesystem_posix::volume_path;
 use crate::isolators::volume_sandbox_path;
-
-const NEEDS_MOUNTS: Obstacle = Obstacle::NeedsIsolator("filesystem/linux");
 
 /// What a nested container's launch continues with.
 #[derive(Debug, Default)]
@@ -163,12 +162,13 @@ fn grant(
     site.check_volumes(&request.container_path, granted)?;
 
     if !is_mountable(&request.container_path) || request.container_path != source {
-        request.container_path = match site.target(&request.container_path)? {
+        let outline = Outline {
+            mount_points: Vec::from_iter(others.iter().map(|one| one.container_path.as_str())),
+            ..site.outline()
+        };
+        request.container_path = match outline.nested_target(&request.container_path)? {
             Target::Sandbox(path) => site.clear_sandbox(&path).map(|()| path)?,
-            Target::Image(path) => {
-                site.check_volumes(&path, others)?;
-                site.prepare_image(&path).map(|()| path)?
-            }
+            Target::Image(path) => site.prepare_image(&path).map(|()| path)?,
         };
     }
 
@@ -226,10 +226,12 @@ fn link_one(
     volume: &Volume,
     reached: &[Resource],
 ) -> Result<Access, Problem> {
-    let wanted = parent_path(volume).ok_or(NEEDS_MOUNTS)?;
+    let wanted = parent_path(volume).ok_or(VolumeObstacle::NEEDS_MOUNTS)?;
     let path = match site.target(&volume.container_path) {
         Ok(Target::Sandbox(path)) => path,
-        Ok(Target::Image(_)) | Err(Obstacle::NoImage) => return Err(NEEDS_MOUNTS.into()),
+        Ok(Target::Image(_)) | Err(VolumeObstacle::NoImage) => {
+            return Err(VolumeObstacle::NEEDS_MOUNTS.into());
+        }
         Err(obstacle) => return Err(obstacle.into()),
     };
 
@@ -248,7 +250,7 @@ fn link_one(
             Held::trusted(own)?.share_with(user.uid())?;
         } else if reached.is_empty() {
             // Without the link, the task writes to its sandbox, which lasts as long.
-            return Err(Obstacle::OtherUser.into());
+            return Err(VolumeObstacle::OtherUser.into());
         } else {
             // A sidecar that only reads often has the default mode, RW. Its refusal would end
             // the whole pod.
@@ -320,7 +322,10 @@ pub fn after_restart(site: &Site<'_>, parent: &[Placement]) -> Vec<Placement> {
         .chain(unlinked.into_iter().flat_map(through));
     let missing = missing.map(|resource| {
         let obstacle = site.target(asked_path(&resource)).err();
-        Placement::new(resource, Err(obstacle.unwrap_or(Obstacle::StartedWithout)))
+        Placement::new(
+            resource,
+            Err(obstacle.unwrap_or(VolumeObstacle::StartedWithout)),
+        )
     });
     let for_writing = linked.into_iter().filter(|one| one.mode() == Mode::Rw);
     let unwritable = unwritable(site, for_writing.flat_map(through).collect());

@@ -10,7 +10,7 @@ use crate::error::{Error, ErrorKind};
 
 /// Completes the warning about the volume, or the refusal of its task.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Obstacle {
+pub enum VolumeObstacle {
     #[error("the path names no directory inside the sandbox or the image")]
     Outside,
     #[error("the container needs that path for itself")]
@@ -56,12 +56,14 @@ pub(crate) enum Obstacle {
     InAgentsContainer(PathBuf),
     #[error("{0}")]
     Impossible(String),
-    /// See [`Problem::Failure`].
+    /// A cause that may pass, as a full disk does.
     #[error("{0}")]
     Failed(String),
 }
 
-impl Obstacle {
+impl VolumeObstacle {
+    pub const NEEDS_MOUNTS: Self = Self::NeedsIsolator("filesystem/linux");
+
     /// Whether the task fails without the guard too, because its volume has data that it expects,
     /// or because it fails on Apache Mesos.
     pub fn always_refuses(&self) -> bool {
@@ -79,7 +81,7 @@ impl Obstacle {
         }
     }
 
-    fn remedy(&self) -> &str {
+    pub fn remedy(&self) -> &str {
         match self {
             Self::Outside | Self::Reserved | Self::OtherVolume | Self::Impossible(_) => {
                 "Give the volume a container_path of its own, with a plain name such as 'data'"
@@ -156,14 +158,14 @@ impl Obstacle {
 /// The result of examining a path.
 #[derive(Debug)]
 pub(crate) enum Problem {
-    Obstacle(Obstacle),
+    Obstacle(VolumeObstacle),
     /// It may pass, as a full disk does. The launch fails, so that its task does not run without
     /// the data that it had before.
     Failure(Error),
 }
 
-impl From<Obstacle> for Problem {
-    fn from(obstacle: Obstacle) -> Problem {
+impl From<VolumeObstacle> for Problem {
+    fn from(obstacle: VolumeObstacle) -> Problem {
         Problem::Obstacle(obstacle)
     }
 }
@@ -178,7 +180,7 @@ impl From<Error> for Problem {
             None => error.kind() != ErrorKind::NoDescriptors,
         };
         if is_lasting {
-            Obstacle::Impossible(error.into()).into()
+            VolumeObstacle::Impossible(error.into()).into()
         } else {
             Problem::Failure(error)
         }
@@ -192,7 +194,7 @@ impl From<io::Error> for Problem {
 }
 
 /// Separates what fails the launch from what only keeps the volume out.
-pub(crate) fn settle<T>(result: Result<T, Problem>) -> Result<Result<T, Obstacle>, Error> {
+pub(crate) fn settle<T>(result: Result<T, Problem>) -> Result<Result<T, VolumeObstacle>, Error> {
     match result {
         Ok(value) => Ok(Ok(value)),
         Err(Problem::Obstacle(obstacle)) => Ok(Err(obstacle)),

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::io;
-use std::path::{Component, Path, PathBuf};
+use std::path::Path;
 
 use guards::Held;
 use linux::mounts::{self, Mount};
@@ -11,57 +11,14 @@ use proto::mesos::resource::disk_info::source;
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{Resource, Volume};
 
-use super::obstacle::{Obstacle, Problem};
+use super::obstacle::{Problem, VolumeObstacle};
+use super::rules::{ExecutorKind, Outline, Runtime, Target};
 use crate::files::{sandbox, umask};
 use crate::host::container_layer;
 use crate::isolators::filesystem_posix::volume_path;
 
-/// What the agent itself keeps in a sandbox.
-const SANDBOX_ENTRIES: [&str; 3] = ["containers", "stderr", "stdout"];
-/// What every container with an image gets mounted.
-const SYSTEM_DIRECTORIES: [&str; 3] = ["/dev", "/proc", "/sys"];
-
-/// A `container_path` without `.` and needless slashes.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Target {
-    /// Relative to the sandbox.
-    Sandbox(String),
-    /// Absolute.
-    Image(String),
-}
-
-impl Target {
-    /// `mapped` is where a container with an image sees its sandbox.
-    pub fn parse(path: &str, mapped: Option<&Path>) -> Result<Target, Obstacle> {
-        let path = Path::new(path);
-        let in_sandbox = mapped.and_then(|mapped| path.strip_prefix(mapped).ok());
-        let parts = in_sandbox.unwrap_or(path).components();
-        let path: PathBuf = parts.filter(|part| *part != Component::CurDir).collect();
-
-        let goes_up = path.components().any(|part| part == Component::ParentDir);
-        if goes_up || path.file_name().is_none() {
-            return Err(Obstacle::Outside);
-        }
-        if SANDBOX_ENTRIES.iter().any(|name| path.starts_with(name)) {
-            return Err(Obstacle::Reserved);
-        }
-
-        let text = path.to_string_lossy().into_owned();
-        match mapped {
-            _ if path.is_relative() => Ok(Target::Sandbox(text)),
-            Some(_) => Ok(Target::Image(text)),
-            None => Err(Obstacle::NoImage),
-        }
-    }
-}
-
-/// Whether one path is the other, or below it.
-pub(crate) fn overlap(one: impl AsRef<Path>, other: impl AsRef<Path>) -> bool {
-    one.as_ref().starts_with(&other) || other.as_ref().starts_with(&one)
-}
-
 /// The obstacle for each absolute path at which Docker cannot mount a volume.
-pub(crate) type DockerObstacles = BTreeMap<String, Obstacle>;
+pub(crate) type DockerObstacles = BTreeMap<String, VolumeObstacle>;
 
 /// A container that is about to get volumes, or has them.
 pub(crate) struct Site<'a> {
@@ -86,9 +43,26 @@ impl Site<'_> {
         Path::new(&self.config.directory)
     }
 
-    pub(super) fn target(&self, path: &str) -> Result<Target, Obstacle> {
-        let has_image = self.docker.is_some() || self.config.rootfs.is_some();
-        Target::parse(path, has_image.then_some(self.mapped))
+    pub(super) fn outline(&self) -> Outline<'_> {
+        let volumes = self.container_volumes().iter();
+        Outline {
+            executor: match self.config.task_info {
+                _ if super::is_group(self.config) => ExecutorKind::Group,
+                Some(_) => ExecutorKind::Command,
+                None => ExecutorKind::Custom,
+            },
+            runtime: match self.config.rootfs {
+                _ if self.docker.is_some() => Runtime::Docker,
+                Some(_) => Runtime::Image,
+                None => Runtime::Host,
+            },
+            mapped: self.mapped,
+            mount_points: volumes.map(|one| one.container_path.as_str()).collect(),
+        }
+    }
+
+    pub(super) fn target(&self, path: &str) -> Result<Target, VolumeObstacle> {
+        self.outline().target(path)
     }
 
     pub(super) fn container_volumes(&self) -> &[Volume] {
@@ -97,15 +71,13 @@ impl Site<'_> {
     }
 
     /// Fails if one of `others` would hide a volume at `path`, or be hidden by it.
-    pub(super) fn check_volumes(&self, path: &str, others: &[Volume]) -> Result<(), Obstacle> {
-        let path = self.mapped.join(path);
-        let mut others = others
-            .iter()
-            .map(|one| self.mapped.join(&one.container_path));
-        if others.any(|other| overlap(&path, other)) {
-            return Err(Obstacle::OtherVolume);
-        }
-        Ok(())
+    pub(super) fn check_volumes(
+        &self,
+        path: &str,
+        others: &[Volume],
+    ) -> Result<(), VolumeObstacle> {
+        let others = others.iter().map(|one| one.container_path.as_str());
+        self.outline().check_apart(path, others)
     }
 
     /// Creates the directories above `path` in the sandbox, unless a volume there would hide files.
@@ -127,7 +99,7 @@ impl Site<'_> {
             return Ok(());
         }
         check_empty(found).map_err(|problem| match problem {
-            Problem::Obstacle(_) => Obstacle::Occupied.into(),
+            Problem::Obstacle(_) => VolumeObstacle::Occupied.into(),
             failure => failure,
         })
     }
@@ -143,14 +115,16 @@ impl Site<'_> {
     }
 
     /// A link would dangle, and Docker would create the directory. Reads no volume on a disk.
-    pub(super) fn check_directory(&self, volume: &Resource) -> Result<(), Obstacle> {
+    pub(super) fn check_directory(&self, volume: &Resource) -> Result<(), VolumeObstacle> {
         let Some(directory) = volume_path(self.work_dir, volume) else {
             return Ok(());
         };
 
         match directory.try_exists() {
-            Ok(false) => Err(Obstacle::NoDirectory(directory)),
-            Ok(true) if self.is_unmounted(volume, &directory) => Err(Obstacle::NoDisk(directory)),
+            Ok(false) => Err(VolumeObstacle::NoDirectory(directory)),
+            Ok(true) if self.is_unmounted(volume, &directory) => {
+                Err(VolumeObstacle::NoDisk(directory))
+            }
             Ok(true) | Err(_) => Ok(()),
         }
     }
@@ -171,7 +145,7 @@ impl Site<'_> {
     }
 
     /// Fails if the volume's directory would be deleted with the agent's container.
-    pub(super) fn check_lasts(&self, volume: &Resource) -> Result<(), Obstacle> {
+    pub(super) fn check_lasts(&self, volume: &Resource) -> Result<(), VolumeObstacle> {
         let directory = volume_path(self.work_dir, volume);
         let Some(directory) = directory.filter(|path| !path.starts_with(self.work_dir)) else {
             return Ok(());
@@ -179,14 +153,13 @@ impl Site<'_> {
 
         let ends_before = |table| container_layer::ends_before(table, &directory, self.work_dir);
         if self.mount_table().is_ok_and(ends_before) {
-            return Err(Obstacle::InAgentsContainer(directory));
+            return Err(VolumeObstacle::InAgentsContainer(directory));
         }
         Ok(())
     }
 
     /// Makes the mount point for an absolute path in the image, whatever files that has there.
     pub(super) fn prepare_image(&self, path: &str) -> Result<(), Problem> {
-        self.check_reserved(Path::new(path))?;
         if let Some(obstacles) = self.docker {
             return obstacles
                 .get(path)
@@ -194,21 +167,15 @@ impl Site<'_> {
         }
 
         let rootfs = Path::new(self.config.rootfs());
-        let resolved = guards::within(rootfs, Path::new(path)).map_err(Obstacle::Impossible)?;
+        let resolved =
+            guards::within(rootfs, Path::new(path)).map_err(VolumeObstacle::Impossible)?;
         let inside = resolved.strip_prefix(rootfs).unwrap_or(&resolved);
-        self.check_reserved(&Path::new("/").join(inside))?;
+        self.outline()
+            .check_reserved(&Path::new("/").join(inside))?;
 
         // This fails at a file or in a read-only image, and would then fail the launch.
         let _umask = umask::Scope::usual();
         Held::trusted(rootfs)?.make_directories(inside)?;
-        Ok(())
-    }
-
-    fn check_reserved(&self, path: &Path) -> Result<(), Obstacle> {
-        let is_system = SYSTEM_DIRECTORIES.iter().any(|one| overlap(path, one));
-        if is_system || overlap(path, self.mapped) {
-            return Err(Obstacle::Reserved);
-        }
         Ok(())
     }
 
@@ -277,7 +244,7 @@ fn check_empty(found: io::Result<Held>) -> Result<(), Problem> {
         found => found?,
     };
     if !found.metadata()?.is_dir() || found.list()?.next().is_some() {
-        return Err(Obstacle::Files.into());
+        return Err(VolumeObstacle::Files.into());
     }
     Ok(())
 }

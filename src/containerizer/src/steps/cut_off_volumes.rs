@@ -21,7 +21,7 @@ use crate::concurrency::blocking::{self, Dependency};
 use crate::container::Container;
 use crate::isolators::shared_mounts;
 use crate::placement::{
-    Obstacle, Placement, asked_path, contents, is_read_only, persistent, reach,
+    Placement, VolumeObstacle, asked_path, contents, is_read_only, persistent, reach,
 };
 
 const RECORDS: &str = "cut_off_volumes";
@@ -135,7 +135,7 @@ fn links(agent: &Config, container: &Container, held: Option<Vec<Placement>>) ->
     let link = |one: &Placement| match &one.place {
         Ok(path) if !is_read_only(&one.resource) => Some(PathBuf::from(path)),
         // That is how a restarted agent sees a link that was replaced.
-        Err(Obstacle::StartedWithout) => plain(&one.resource),
+        Err(VolumeObstacle::StartedWithout) => plain(&one.resource),
         Ok(_) | Err(_) => None,
     };
     held.iter().filter_map(link).collect()

@@ -16,7 +16,7 @@ use crate::isolator::Operation;
 use crate::isolators::volume_paths;
 use crate::placement::lasting::{self, Asking};
 use crate::placement::site::Site;
-use crate::placement::{Obstacle, Placement, Skipped, nested};
+use crate::placement::{Placement, Skipped, VolumeObstacle, nested};
 
 /// How a container was launched.
 struct Launched {
@@ -116,11 +116,11 @@ fn skipped(
 
     let mut skipped = asking.skipped(is_isolated);
     skipped.retain_mut(|one| {
-        let Obstacle::NeedsIsolator(name) = one.obstacle else {
+        let VolumeObstacle::NeedsIsolator(name) = one.obstacle else {
             return true;
         };
         if agent.isolation.has(name) {
-            one.obstacle = Obstacle::StartedWithout;
+            one.obstacle = VolumeObstacle::StartedWithout;
         }
         !info.is_some_and(|info| lasting::is_mounted(agent, info, asking.config, &one.path))
     });

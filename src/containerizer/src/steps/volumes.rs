@@ -20,7 +20,7 @@ use crate::isolators::{docker_volume, shared_mounts, volume_paths};
 use crate::placement::lasting::{self, Asking};
 use crate::placement::read_only::{self, Link};
 use crate::placement::site::{DockerObstacles, Site};
-use crate::placement::{self, Obstacle, Placement, Skipped, executor, nested, persistent};
+use crate::placement::{self, Placement, Skipped, VolumeObstacle, executor, nested, persistent};
 
 /// For a Docker container, `docker` is set.
 pub fn site<'a>(
@@ -147,7 +147,7 @@ pub async fn complete(
     let (info, config) = (&launch.isolated, &prepared.config);
     let is_mounted = |path: &str| lasting::is_mounted(agent, info, config, path);
     let is_missing = |one: &Skipped| {
-        !matches!(one.obstacle, Obstacle::NeedsIsolator(_)) || !is_mounted(&one.path)
+        !matches!(one.obstacle, VolumeObstacle::NeedsIsolator(_)) || !is_mounted(&one.path)
     };
     prepared.skipped.retain(is_missing);
     admit_skipped(launch, prepared.skipped).await?;

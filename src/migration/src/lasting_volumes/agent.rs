@@ -8,6 +8,7 @@ use guards::Guard;
 use serde_json::Value;
 use stout::{Release, Version};
 
+use super::VolumeObstacle;
 use crate::migrate::build::Build;
 use crate::workload::Volume;
 
@@ -154,10 +155,10 @@ impl Agent {
         }
     }
 
-    /// Whether the volume is deleted with the agent's container.
-    pub fn contains(&self, volume: &Volume) -> bool {
+    /// Set if the volume is deleted with the agent's container.
+    pub fn obstacle_of_disk(&self, volume: &Volume) -> Option<VolumeObstacle> {
         let key = (volume.disk_root.clone(), volume.id.clone());
-        let local = self.local.as_ref();
-        local.is_some_and(|local| local.in_agents_container.contains(&key))
+        let (root, _) = self.local.as_ref()?.in_agents_container.get(&key)?;
+        Some(VolumeObstacle::InAgentsContainer(root.into()))
     }
 }

@@ -2,15 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use containerizer::forecast;
 use docker::Mount;
 use proto::mesos::Parameter;
 use serde_json::Value;
 
 use super::group::has_image;
-use super::{Isolators, Launch, Obstacle, Wanted, persistent};
+use super::{DockerObstacle, Isolators, Launch, VolumeObstacle, Wanted, persistent};
 use crate::workload::{elements, is_within};
-
-const NO_MOUNTS: Obstacle = Obstacle::Isolator("filesystem/linux");
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Source {
@@ -90,11 +89,11 @@ impl<'a> Request<'a> {
     }
 }
 
-pub fn refused(launch: &Launch<'_>, isolators: Isolators) -> Vec<(Wanted, Obstacle)> {
+pub fn refused(launch: &Launch<'_>, isolators: Isolators) -> Vec<(Wanted, VolumeObstacle)> {
     let mut refused = Vec::new();
     for request in Request::all_of(launch.outer) {
         let obstacle = match launch.is_docker() {
-            true => in_docker(launch, &request),
+            true => in_docker(launch, &request).map(VolumeObstacle::Docker),
             false => in_any_mesos_container(launch, &request, launch.outer, isolators),
         };
         refused.extend(obstacle.map(|obstacle| (request.wanted(), obstacle)));
@@ -114,15 +113,17 @@ fn in_any_mesos_container(
     request: &Request<'_>,
     container: &Value,
     isolators: Isolators,
-) -> Option<Obstacle> {
+) -> Option<VolumeObstacle> {
     match request.source {
-        Source::Driver if !isolators.drivers => Some(Obstacle::Isolator("docker/volume")),
-        Source::Csi if !isolators.csi => Some(Obstacle::Isolator("volume/csi")),
+        Source::Driver if !isolators.drivers => {
+            Some(VolumeObstacle::NeedsIsolator("docker/volume"))
+        }
+        Source::Csi if !isolators.csi => Some(VolumeObstacle::NeedsIsolator("volume/csi")),
         Source::Sandbox if has_image(container) && leads_into_mount(launch, request, container) => {
-            Some(Obstacle::Indirect)
+            Some(VolumeObstacle::Indirect)
         }
         Source::Host if is_covered(request, container) && request.is_lasting(launch) => {
-            Some(Obstacle::OtherVolume)
+            Some(VolumeObstacle::OtherVolume)
         }
         _ => None,
     }
@@ -135,21 +136,19 @@ fn is_covered(request: &Request<'_>, container: &Value) -> bool {
     external.any(|one| is_within(request.path, one.path))
 }
 
-fn in_docker(launch: &Launch<'_>, request: &Request<'_>) -> Option<Obstacle> {
+fn in_docker(launch: &Launch<'_>, request: &Request<'_>) -> Option<DockerObstacle> {
     match request.source {
-        Source::Csi => Some(Obstacle::CsiInDocker),
+        Source::Csi => Some(DockerObstacle::Csi),
         Source::Sandbox | Source::Parent if request.has_source && request.is_writable => {
-            let mut volumes = launch.group.volumes();
-            let has_volume = volumes.any(|volume| overlap(launch, &volume.path, request.name));
-            has_volume.then_some(Obstacle::SandboxPathInDocker)
+            reached_volume(launch, request).map(|id| DockerObstacle::SandboxPath(id.to_owned()))
         }
         Source::Host if is_left_to_agent(launch, request) => {
             let has_colon = request.name.contains(':') || request.path.contains(':');
             if has_colon || !request.name.starts_with('/') {
-                Some(Obstacle::DockerPath)
+                Some(DockerObstacle::InvalidHostPath)
             } else {
                 let is_forbidden = launch.agent.is_docker_unprivileged;
-                is_forbidden.then_some(Obstacle::Unprivileged)
+                is_forbidden.then_some(DockerObstacle::Unprivileged)
             }
         }
         _ => None,
@@ -169,25 +168,30 @@ fn in_pod(
     launch: &Launch<'_>,
     request: &Request<'_>,
     isolators: Isolators,
-) -> Option<(Wanted, Obstacle)> {
+) -> Option<(Wanted, VolumeObstacle)> {
     let refuse = |obstacle| Some((request.wanted(), obstacle));
     match request.source {
         Source::Parent if leads_into_mount(launch, request, launch.outer) => {
-            refuse(Obstacle::Indirect)
+            refuse(VolumeObstacle::Indirect)
         }
         _ if isolators.mounts => None,
         Source::Parent => {
             let id = reached_volume(launch, request)?;
             let obstacle = match request.path.starts_with('/') {
-                true => NO_MOUNTS,
-                false => persistent::target(launch, request.path, launch.container()).err()?,
+                true => VolumeObstacle::NEEDS_MOUNTS,
+                false => {
+                    let outline = persistent::outline(launch, launch.container());
+                    outline.target(request.path).err()?
+                }
             };
             Some((Wanted::persistent(id, request.path), obstacle))
         }
         Source::Host if request.is_lasting(launch) && !maps_to_itself(launch, request) => {
-            refuse(NO_MOUNTS)
+            refuse(VolumeObstacle::NEEDS_MOUNTS)
         }
-        Source::Sandbox if maps_lasting_volume(launch, request) => refuse(NO_MOUNTS),
+        Source::Sandbox if maps_lasting_volume(launch, request) => {
+            refuse(VolumeObstacle::NEEDS_MOUNTS)
+        }
         _ => None,
     }
 }
@@ -204,7 +208,7 @@ fn leads_into_mount(launch: &Launch<'_>, request: &Request<'_>, container: &Valu
     lasting.any(|one| source.starts_with(in_container(launch, one.path)))
 }
 
-/// The ID of a persistent volume that a PARENT volume leads into, or has below it.
+/// The ID of a persistent volume that a path in the sandbox leads into, or has below it.
 fn reached_volume<'a>(launch: &Launch<'a>, request: &Request<'_>) -> Option<&'a str> {
     let mut volumes = launch.group.volumes();
     let found = volumes.find(|volume| overlap(launch, &volume.path, request.name))?;
@@ -260,14 +264,18 @@ impl Launch<'_> {
     }
 }
 
-/// What the framework's own options of `docker run` mount.
-pub fn docker_mounts(container: &Value) -> impl Iterator<Item = Mount> {
+/// The framework's own options of `docker run`.
+pub fn docker_parameters(container: &Value) -> impl Iterator<Item = Parameter> {
     elements(&container["docker"]["parameters"]).filter_map(|parameter| {
-        Mount::of_parameter(&Parameter {
+        Some(Parameter {
             key: parameter["key"].as_str()?.to_owned(),
             value: parameter["value"].as_str()?.to_owned(),
         })
     })
+}
+
+fn docker_mounts(container: &Value) -> impl Iterator<Item = Mount> {
+    docker_parameters(container).filter_map(|parameter| Mount::of_parameter(&parameter))
 }
 
 /// An absolute form of a `container_path`, by which two can be compared.
@@ -277,6 +285,5 @@ pub fn in_container(launch: &Launch<'_>, path: impl AsRef<Path>) -> PathBuf {
 
 /// Whether one path is the other, or below it.
 pub fn overlap(launch: &Launch<'_>, one: impl AsRef<Path>, other: impl AsRef<Path>) -> bool {
-    let (one, other) = (in_container(launch, one), in_container(launch, other));
-    one.starts_with(&other) || other.starts_with(&one)
+    forecast::overlap(in_container(launch, one), in_container(launch, other))
 }

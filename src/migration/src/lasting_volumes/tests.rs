@@ -122,7 +122,7 @@ fn each<T>(agent: &Agent, workload: &Workload, of: impl Fn(Launch<'_>) -> Vec<T>
 /// The path and the obstacle of each volume that fails a launch.
 fn refused(agent: &Agent, workload: &Workload) -> Vec<String> {
     let found = each(agent, workload, |launch| launch.refused(agent.next));
-    let describe = |(volume, why): (Wanted, Obstacle)| format!("{} {why:?}", volume.path);
+    let describe = |(volume, why): (Wanted, VolumeObstacle)| format!("{} {why:?}", volume.path);
     found.into_iter().map(describe).collect()
 }
 
@@ -177,7 +177,11 @@ fn a_path_is_refused_as_the_agent_refuses_it() {
         ("/mnt/mesos/sandbox/db", image(&[]), ""),
         ("/mnt", image(&[]), "Reserved"),
         ("/dev/shm/db", docker(&[]), "Reserved"),
-        ("/a:b", docker(&[]), "DockerPath"),
+        (
+            "/a:b",
+            docker(&[]),
+            r#"Impossible("Docker cannot mount a path with a colon")"#,
+        ),
         ("/srv/db", docker(&[mapped("/x", "/srv")]), "OtherVolume"),
     ];
     for (path, container, obstacle) in cases {
@@ -267,7 +271,7 @@ fn a_pods_task_needs_mounts_for_host_paths_and_for_absolute_paths_to_lasting_dat
         mapped("linked/pg", "/pg"),
     ];
     let workload = pod(&[disk("a", "data")], mesos(&volumes));
-    let needs_mounts = |path| format!("{path} Isolator(\"filesystem/linux\")");
+    let needs_mounts = |path| format!("{path} NeedsIsolator(\"filesystem/linux\")");
     assert_eq!(
         refused(&posix(), &workload),
         ["host", "/db", "/pg"].map(needs_mounts)
@@ -290,8 +294,8 @@ fn drivers_and_plugins_need_their_isolators_in_commands_and_pods() {
         assert_eq!(
             refused(&linux(), &workload),
             [
-                "d Isolator(\"docker/volume\")",
-                "c Isolator(\"volume/csi\")"
+                "d NeedsIsolator(\"docker/volume\")",
+                "c NeedsIsolator(\"volume/csi\")"
             ]
         );
         assert_eq!(causes(&both, &workload), NOTHING);
@@ -387,7 +391,10 @@ fn a_volume_in_the_agents_container_is_refused_although_its_task_has_it() {
     on_disk["disk"]["source"] = json!({ "path": { "root": "/disk" } });
 
     let workload = command(&[on_disk, disk("a", "other")], Value::Null);
-    assert_eq!(refused(&agent, &workload), ["data InAgentsContainer"]);
+    assert_eq!(
+        refused(&agent, &workload),
+        ["data InAgentsContainer(\"/disk\")"]
+    );
     assert_eq!(lacks(&agent, &workload), NOTHING);
 }
 

@@ -27,7 +27,7 @@ use super::settings::Settings;
 use super::tasks::agent_id;
 use super::{Report, checkpoints, peers};
 use crate::lasting_volumes::{
-    self, Agent, Concern, Group, Isolators, Launch, Local, Obstacle, Origin, Wanted,
+    self, Agent, Concern, Group, Isolators, Launch, Local, Origin, Wanted,
 };
 use crate::migrate::build::{self, Build};
 use crate::workload::{Volume, Workload};
@@ -162,8 +162,8 @@ fn warn_before_switch(site: &Site<'_>, report: &mut Report) {
 
     // An operator may stop the database before the check.
     for volume in site.idle_volumes() {
-        if site.agent.contains(volume) {
-            let (volume, obstacle) = (Wanted::of(volume), Obstacle::InAgentsContainer);
+        if let Some(obstacle) = site.agent.obstacle_of_disk(volume) {
+            let volume = Wanted::of(volume);
             report.warn(Concern::refused(&site.agent, &volume, &obstacle, None).text);
         }
     }

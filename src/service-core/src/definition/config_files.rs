@@ -6,9 +6,10 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use proto::mesos::v1::command_info::Uri;
+use resources::unmounted::SANDBOX_ENTRIES;
 use stout::downloads::INLINE_PREFIX;
 
-use super::mounts::{SANDBOX_ENTRIES, normalized};
+use super::mounts::normalized;
 
 /// The agent passes all URIs to its fetcher in one variable, which Linux limits to 128 KiB.
 pub const MAX_BYTES: usize = 64 << 10;

@@ -2,10 +2,9 @@
 
 use std::fmt;
 
-use super::{Definition, values};
+use resources::unmounted::SANDBOX_ENTRIES;
 
-/// An agent does not mount a volume over these entries of a sandbox.
-pub(super) const SANDBOX_ENTRIES: [&str; 3] = ["containers", "stderr", "stdout"];
+use super::{Definition, values};
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Source {

@@ -11,7 +11,7 @@ use proto::mesos::{Parameter, Resource};
 
 use crate::docker::image_links::Links;
 use crate::isolators::filesystem_posix::{persistence_id, volume_path};
-use crate::placement::site::Target;
+use crate::placement::rules::Target;
 use crate::placement::{self, Placement, asked_path};
 
 /// `mesos run` puts a volume with an absolute path into the sandbox under such a name.

@@ -6,7 +6,7 @@ use guards::Guard;
 
 /// Completes the warning about the volume, or the refusal of its task.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum DockerObstacle {
+pub enum DockerObstacle {
     #[error("the image declares a VOLUME there, which Docker mounts over the task's volume")]
     ImageVolume,
     /// With the remedy.

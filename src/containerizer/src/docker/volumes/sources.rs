@@ -19,7 +19,7 @@ use crate::Config;
 use crate::docker::{Target, image, unprivileged, volumes};
 use crate::error::Error;
 use crate::isolators::filesystem_posix::persistence_id;
-use crate::placement::{Obstacle, Skipped};
+use crate::placement::{Skipped, VolumeObstacle};
 use crate::steps::volumes::Placed;
 
 /// The file systems on which nothing outlasts a reboot.
@@ -77,13 +77,13 @@ pub fn started_without(layout: &Layout, asked: &[Volume]) -> Vec<Skipped> {
     for volume in asked {
         lacking.extend(unsupported(layout, volume));
         if missing_host_path(layout, volume).is_some_and(|host| is_lasting(volume, host)) {
-            lacking.push(skipped(volume, Obstacle::StartedWithout));
+            lacking.push(skipped(volume, VolumeObstacle::StartedWithout));
         }
     }
     lacking
 }
 
-fn skipped(volume: &Volume, obstacle: Obstacle) -> Skipped {
+fn skipped(volume: &Volume, obstacle: VolumeObstacle) -> Skipped {
     let path = volume.container_path.clone();
     Skipped { path, obstacle }
 }
@@ -103,7 +103,7 @@ fn unsupported(layout: &Layout, volume: &Volume) -> Option<Skipped> {
         }
         _ => return None,
     };
-    Some(skipped(volume, Obstacle::Docker(obstacle)))
+    Some(skipped(volume, VolumeObstacle::Docker(obstacle)))
 }
 
 /// The volume's HOST_PATH, unless the container has that mount. A framework may have added a
@@ -124,7 +124,7 @@ pub fn indirect(layout: &Layout) -> Vec<Skipped> {
     found.retain(|(_, data)| !matches!(data, Data::Host(path, _) if !keeps_data(path)));
     Vec::from_iter(found.iter().map(|(mount, _)| Skipped {
         path: mount.at.display().to_string(),
-        obstacle: Obstacle::Indirect,
+        obstacle: VolumeObstacle::Indirect,
     }))
 }
 
@@ -135,13 +135,13 @@ fn host_parameter(
     layout: &Layout,
     volume: &Volume,
     host: &HostPath,
-) -> Result<Result<Parameter, Obstacle>, Error> {
+) -> Result<Result<Parameter, VolumeObstacle>, Error> {
     let at = layout.in_container(&volume.container_path);
     if layout.mount_at(&at).is_some() {
-        return Ok(Err(Obstacle::OtherVolume));
+        return Ok(Err(VolumeObstacle::OtherVolume));
     }
 
-    let refuse = |obstacle| Ok(Err(Obstacle::Docker(obstacle)));
+    let refuse = |obstacle| Ok(Err(VolumeObstacle::Docker(obstacle)));
     let has_colon = host.path.contains(':') || volume.container_path.contains(':');
     if has_colon || !host.path.starts_with('/') {
         return refuse(DockerObstacle::InvalidHostPath);
@@ -158,13 +158,13 @@ fn host_parameter(
     let is_writable = volume.mode() == Mode::Rw;
     if !is_writable && target.facts.command_task && target.settings.mesos_image.is_some() {
         let reason = "with --docker_mesos_image, a read-only volume needs a host_path";
-        return Ok(Err(Obstacle::Impossible(reason.to_owned())));
+        return Ok(Err(VolumeObstacle::Impossible(reason.to_owned())));
     }
 
     // Docker would create a directory on the host, and fail if the image has a file at that path.
     if !is_writable && !Path::new(&host.path).exists() {
         let reason = "the agent does not find its HOST_PATH";
-        return Ok(Err(Obstacle::Impossible(reason.to_owned())));
+        return Ok(Err(VolumeObstacle::Impossible(reason.to_owned())));
     }
 
     let mode = if is_writable { "rw" } else { "ro" };

@@ -8,7 +8,7 @@ use daemon::plan::{ErrorKind, PlanError};
 use master::flags::MasterFlags;
 use stout::flags::{FlagSet, FlagsError, Loaded, Source, Warning};
 
-use super::printed::{self, Reading};
+use super::printed::{self, PrintedFlag};
 use super::report::Finding;
 use crate::migrate::fleet::Flags;
 
@@ -104,11 +104,11 @@ impl<F: FlagSet + Clone> Rules<F> {
             };
             match printed::read(name, value) {
                 _ if self.defaults.default_of(name) == Some(value) => {}
-                Reading::Default => {}
-                Reading::Value(value) => {
+                PrintedFlag::Default => {}
+                PrintedFlag::Value(value) => {
                     arguments.push(format!("--{name}={}", printed::anonymous(name, value)))
                 }
-                Reading::Hidden => {
+                PrintedFlag::Hidden => {
                     findings.push(unreadable(name));
                     arguments.extend(printed::stand_in(name));
                 }

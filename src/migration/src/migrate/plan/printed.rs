@@ -20,7 +20,7 @@ const TEXT_MESSAGES: [&str; 8] = [
 
 /// What an entry of `/flags` stands for.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Reading {
+pub enum PrintedFlag {
     Value(String),
     /// The default of an older release, or of another machine.
     Default,
@@ -29,26 +29,30 @@ pub enum Reading {
 }
 
 /// `name` is the flag's name in 1.11.0.
-pub fn read(name: &str, printed: &str) -> Reading {
+pub fn read(name: &str, printed: &str) -> PrintedFlag {
     let list = |open, close| {
         let items = printed
             .strip_prefix(open)
             .and_then(|rest: &str| rest.strip_suffix(close));
-        Reading::Value(items.map_or(printed.to_owned(), |items| items.trim().replace(", ", ",")))
+        PrintedFlag::Value(
+            items.map_or(printed.to_owned(), |items| items.trim().replace(", ", ",")),
+        )
     };
     match name {
-        "hadoop_home" if printed.is_empty() => Reading::Default,
+        "hadoop_home" if printed.is_empty() => PrintedFlag::Default,
         // Below $TMPDIR.
-        "appc_store_dir" if printed.ends_with("/mesos/store/appc") => Reading::Default,
+        "appc_store_dir" if printed.ends_with("/mesos/store/appc") => PrintedFlag::Default,
         "fair_sharing_excluded_resource_names" => list('{', '}'),
         "nvidia_gpu_devices" => list('[', ']'),
-        "master" | "zk" if printed.starts_with('/') => Reading::Hidden,
+        "master" | "zk" if printed.starts_with('/') => PrintedFlag::Hidden,
         // This build masks the password.
-        "master" | "zk" => Reading::Value(printed.replacen("://***@", "://user:password@", 1)),
-        "docker_config" if !printed.starts_with('{') => Reading::Hidden,
+        "master" | "zk" => PrintedFlag::Value(printed.replacen("://***@", "://user:password@", 1)),
+        "docker_config" if !printed.starts_with('{') => PrintedFlag::Hidden,
         _ if TEXT_MESSAGES.contains(&name) => text_format::to_json(printed)
-            .map_or(Reading::Hidden, |json| Reading::Value(json.to_string())),
-        _ => Reading::Value(printed.to_owned()),
+            .map_or(PrintedFlag::Hidden, |json| {
+                PrintedFlag::Value(json.to_string())
+            }),
+        _ => PrintedFlag::Value(printed.to_owned()),
     }
 }
 

@@ -9,7 +9,7 @@ use super::sighting::Sightings;
 use super::{masters, record};
 
 /// The cluster at one moment.
-pub struct Reading {
+pub struct SnapshotReading {
     pub state: Snapshot,
     /// The ended tasks that the leader remembers.
     pub ended: Sightings,
@@ -29,7 +29,10 @@ pub fn principal(master: &Server) -> Option<String> {
 }
 
 /// `earlier` is the snapshot that the result will be compared with, if any.
-pub async fn observe(cluster: &Cluster, earlier: Option<&Snapshot>) -> Result<Reading, Failure> {
+pub async fn observe(
+    cluster: &Cluster,
+    earlier: Option<&Snapshot>,
+) -> Result<SnapshotReading, Failure> {
     let leader = &cluster.master;
     let mut state = Snapshot {
         taken_ms: now_ms(),
@@ -59,7 +62,7 @@ pub async fn observe(cluster: &Cluster, earlier: Option<&Snapshot>) -> Result<Re
             Kind::Unreachable.because("The leading master changed while its state was read")
         );
     }
-    Ok(Reading {
+    Ok(SnapshotReading {
         state,
         ended,
         observed,

@@ -13,7 +13,7 @@ use proto::mesos::volume::Mode;
 use stout::Release;
 
 use super::{Owner, Report, Site};
-use crate::lasting_volumes::{Concern, Lack, Obstacle, Wanted};
+use crate::lasting_volumes::{Concern, DockerObstacle, Lack, VolumeObstacle, Wanted};
 use crate::workload::Volume;
 
 const INSPECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -61,7 +61,8 @@ fn warning(site: &Site<'_>, found: &Found, report: &Report) -> Option<String> {
         )
     });
     let refused = |volume, place: String| {
-        Concern::refused(&site.agent, &volume, &Obstacle::ImageVolume, Some(&place)).text
+        let obstacle = VolumeObstacle::Docker(DockerObstacle::ImageVolume);
+        Concern::refused(&site.agent, &volume, &obstacle, Some(&place)).text
     };
 
     let (id, launch) = match covered {
