@@ -128,7 +128,7 @@ def airflow():
 
 
 def ansible() -> None:
-    virtual_environment("ansible", (11, 12, 13), "ansible-core==2.18.6")
+    virtual_environment("ansible", (sys.version_info.minor,), "ansible-core==2.22.1")
 
 
 def need(program, *packages):
