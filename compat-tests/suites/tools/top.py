@@ -60,8 +60,10 @@ def test_a_busy_task_comes_before_an_idle_one(start_cluster, target, tmp_path):
 
 
 @pytest.mark.ours_only("the POSIX isolators of 1.11.0 miss ended children and a pod's tasks")
+@pytest.mark.open_cluster("the browser has no certificate")
 def test_ended_children_and_the_tasks_of_a_pod_count(start_cluster, tmp_path, window):
-    cluster = start_cluster("ours", launcher="posix", isolation="posix/cpu,posix/mem")
+    posix = {"launcher": "posix", "isolation": "posix/cpu,posix/mem"}
+    cluster = start_cluster("ours", {"agent_proxy": "false"}, **posix)
     batch, mesos = Batch(cluster.master.address, "batch"), Mesos(tmp_path, cluster.master.address)
 
     # The kernel ends each child when it has used a second.
@@ -188,6 +190,7 @@ def test_the_command_has_gpu_columns_if_a_listed_task_has_gpus(shop):
 
 
 @pytest.mark.ours_only("1.11.0 forwards no reads")
+@pytest.mark.open_cluster("it needs an agent without TLS")
 @pytest.mark.parametrize("forwards", [True, False])
 def test_an_unreachable_agent_is_read_if_the_master_forwards(start_cluster, tmp_path, forwards):
     cluster = start_cluster("ours", {"agent_proxy": json.dumps(forwards)})

@@ -41,6 +41,7 @@ def gpu_cells(mesos):
 
 
 @pytest.mark.ours_only("1.11.0 only counts GPUs")
+@pytest.mark.open_cluster("the browser has no certificate")
 def test_the_command_and_the_page_follow_the_driver(node, tmp_path, window):
     mesos = Mesos(tmp_path, node.agent.master)
     expected = [
