@@ -67,6 +67,25 @@ def test_doctor_names_a_replaced_link_while_its_task_runs():
         site.kill(task)
 
 
+def test_a_tasks_own_link_counts_only_if_it_leads_into_the_sandbox(tmp_path):
+    (tmp_path / "ssl").mkdir()
+    (tmp_path / "ssl/key").touch()
+    cases = [
+        ("a", "data", "mkdir own; ln -sfn own data; echo row >data/rows"),
+        ("b", "db/ssl", f"rm -r db; ln -s {tmp_path} db"),
+        ("c", "data", "ln -sfn data data"),
+    ]
+    with agent_with_volumes("abc", **DEFAULTS, gc_delay="1ms") as site:
+        for name, path, command in cases:
+            task = site.launch(command, resources=(volume(name, path),))
+            assert (REPLACED in site.reaches(task, "TASK_FINISHED")["message"]) == (name == "a")
+
+        wait_until_collection_is_over(site)
+        (rows,) = site.agent.work_dir.glob(f"{SANDBOXES}/*/runs/*-*/own/rows")
+        (line,) = eventually(lambda: unmounted(site.agent.master), 60, "doctor warns")
+        assert len(kept(site)) == 1 and f"'{rows.parent}'" in line
+
+
 def test_a_task_in_a_group_is_told_of_its_own_link_only():
     through_parent = with_volumes(sandbox_path("PARENT", "held", "data"))
     with agent_with_volumes("abc", **DEFAULTS) as site:

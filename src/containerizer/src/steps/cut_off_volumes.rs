@@ -25,6 +25,8 @@ use crate::placement::{
 };
 
 const RECORDS: &str = "cut_off_volumes";
+/// That of `slaves/ID/frameworks/ID/executors/ID/runs/ID`.
+const SANDBOX_DEPTH: usize = 8;
 /// A sandbox that hangs delays the end of its container no longer.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -54,7 +56,7 @@ pub fn recorded(work_dir: &Path) -> io::Result<BTreeSet<PathBuf>> {
         let path = target.strip_prefix("..").unwrap_or(&target);
 
         // Files that cannot be read may still be data.
-        if has_own_files(&work_dir.join(path)).unwrap_or(true) {
+        if !matches!(own_files(work_dir, path), Ok(None)) {
             paths.insert(path.to_owned());
         } else {
             let _ = fs::remove_file(record);
@@ -63,23 +65,31 @@ pub fn recorded(work_dir: &Path) -> io::Result<BTreeSet<PathBuf>> {
     Ok(paths)
 }
 
-/// False for a link, and for a task that has only removed its link.
-fn has_own_files(path: &Path) -> io::Result<bool> {
-    use io::ErrorKind::{NotADirectory, NotFound};
+/// Where `path` leads, if that has files and is in its executor's sandbox. A task's link to another
+/// place does not count, because the operator is told to move those files into the task's volume.
+fn own_files(work_dir: &Path, path: &Path) -> io::Result<Option<PathBuf>> {
+    let look = || {
+        let real = work_dir.join(path).canonicalize()?;
+        let Ok(inside) = real.strip_prefix(work_dir.join(sandbox_of(path)).canonicalize()?) else {
+            return Ok(None);
+        };
+        let has_files =
+            path.starts_with("slaves") && (real.is_file() || contents::has_files(&real)?);
+        Ok(has_files.then(|| sandbox_of(path).join(inside)))
+    };
+    look().or_else(|error: io::Error| match error.raw_os_error() {
+        Some(libc::ENOENT | libc::ENOTDIR | libc::ELOOP) => Ok(None),
+        _ => Err(error),
+    })
+}
 
-    match path.symlink_metadata() {
-        Ok(found) if found.is_dir() => contents::has_files(path),
-        Ok(found) => Ok(found.is_file()),
-        Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(false),
-        Err(error) => Err(error),
-    }
+fn sandbox_of(path: &Path) -> PathBuf {
+    path.iter().take(SANDBOX_DEPTH).collect()
 }
 
 /// Records each link that the container has replaced. A nested container needs its `parent`.
 pub async fn record(agent: &Arc<Config>, container: &Arc<Container>, parent: Option<&Container>) {
-    // Also with `filesystem/linux`, a nested container gets links unless an isolator mounts them.
-    let has_links = !shared_mounts::mounts_volumes(agent)
-        || (parent.is_some() && !agent.isolation.has("volume/sandbox_path"));
+    let has_links = !shared_mounts::mounts_volumes(agent);
     let held = parent.unwrap_or(container).volumes.get();
     let has_volumes = held.as_ref().is_none_or(|all| !all.is_empty());
     let is_task = container.docker.is_none() && !container.id.is_check();
@@ -141,15 +151,20 @@ fn links(agent: &Config, container: &Container, held: Option<Vec<Placement>>) ->
     held.iter().filter_map(link).collect()
 }
 
-fn record_one(work_dir: &Path, path: &Path) -> io::Result<()> {
-    // An earlier agent with `filesystem/linux` has mounted the volume itself there.
-    if !has_own_files(path)? || mounts::is_mount_point(&mounts::table()?, &path.canonicalize()?) {
+fn record_one(work_dir: &Path, link: &Path) -> io::Result<()> {
+    // The record skips a link that the task has put there, because the task's end removes that.
+    let path = link.strip_prefix(work_dir).map_err(io::Error::other)?;
+    let Some(path) = own_files(work_dir, path)? else {
         return Ok(());
-    }
+    };
 
-    let path = path.strip_prefix(work_dir).map_err(io::Error::other)?;
-    if !recorded(work_dir)?.contains(path) {
-        tracing::warn!("{}", describe(work_dir, path));
+    // An earlier agent with `filesystem/linux` has mounted the volume itself in the sandbox.
+    let (table, real) = (mounts::table()?, link.canonicalize()?);
+    let sandbox = work_dir.join(sandbox_of(&path)).canonicalize()?;
+    let is_mounted = mounts::around(&table, &real).is_some_and(|it| it.target.starts_with(sandbox));
+
+    if !is_mounted && !recorded(work_dir)?.contains(&path) {
+        tracing::warn!("{}", describe(work_dir, &path));
         let (records, name) = (work_dir.join(RECORDS), uuid::Uuid::new_v4().to_string());
         fs::create_dir_all(&records)?;
         std::os::unix::fs::symlink(Path::new("..").join(path), records.join(name))?;
