@@ -45,15 +45,23 @@ fn scheme_length(url: &str) -> usize {
     }
 }
 
-/// Where the `user:password` of a download may be.
+/// Where the `user:password` of a download may be, or its part that is not a valid server.
 fn login(url: &str) -> Option<Range<usize>> {
-    possible_login(url).filter(|_| !starts_with_server(url))
+    let login = possible_login(url)?;
+    let (scheme, rest) = url.split_at(login.start);
+    let server = rest.split(['/', '?']).next().unwrap_or(rest);
+    if !is_server(scheme, server) {
+        return Some(login);
+    }
+
+    // In `http://DOMAIN/me:pw@host/a` a server follows, unlike in `http://host:81/pkg@1.2.tgz`.
+    let has_second_server = rest.split_once('@')?.1.contains(['/', ':']);
+    let is_scope = url[..login.end].ends_with('/');
+    (has_second_server && !is_scope).then(|| login.start + server.len() + 1..login.end)
 }
 
-/// Whether any `@` of a download is in its path or query, as in `http://host:81/pkg@1.2.tgz`.
-fn starts_with_server(url: &str) -> bool {
-    let (scheme, rest) = url.split_at(scheme_length(url));
-    let server = rest.split(['/', '?']).next().unwrap_or(rest);
+/// Whether the client of a download would connect to `server`.
+fn is_server(scheme: &str, server: &str) -> bool {
     let host = match server.rsplit_once(':') {
         Some((host, port)) if port.parse::<u16>().is_ok() => host,
         _ => server,
