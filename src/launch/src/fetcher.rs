@@ -192,7 +192,7 @@ impl Fetcher<'_> {
         }
     }
 
-    fn download(&self, uri: &str, to: &str) -> Result<(), String> {
+    fn download(&self, uri: &str, to: &str) -> Result<(), download::Error> {
         let stall_timeout = self.info.stall_timeout.as_ref();
         let stall_timeout = stall_timeout.map(|timeout| stout::Duration::from_nanos(timeout.nanoseconds));
         download::download(uri, to, self.info.frameworks_home.as_deref(), stall_timeout)
@@ -230,7 +230,7 @@ impl Fetcher<'_> {
         if path != destination && uri.extract() && !uri.executable() && is_archive(&destination) {
             return Err("A volume has a file with the archive's name. Set output_file".to_owned());
         }
-        self.download(&uri.value, &path)?;
+        self.download(&uri.value, &path).map_err(|error| error.to_string())?;
         if uri.executable() {
             make_executable(&path)?;
         } else if uri.extract() && !archive::extract(&path, &path, &self.info.sandbox_directory, &self.volumes)? {
@@ -252,14 +252,10 @@ impl Fetcher<'_> {
             && !Path::new(&cached).exists()
             && let Err(why) = self.download(&item.uri.value, &cached)
         {
-            // A server that has failed is not asked again. Hadoop removes a partial file, which frees the disk.
-            if is_net(item.uri.value.trim_start()) && cache::has_room(cached.as_ref()) {
-                return Err(why);
-            }
             // The agent would take what is left for the whole file.
             let _ = std::fs::remove_file(&cached);
-            if Path::new(&cached).exists() {
-                return Err(why);
+            if matches!(why, download::Error::Source(_)) || Path::new(&cached).exists() {
+                return Err(why.to_string());
             }
             warning!("Fetching past the cache: {why}");
         }

@@ -1,7 +1,7 @@
 //! The directory of a user in the agent's cache. The cache is below `/tmp` by default, where anybody may have come first.
 
 use std::fs::File;
-use std::io::{self, Write as _};
+use std::io;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::Path;
 
@@ -21,14 +21,6 @@ pub enum CacheError {
     Link(String),
     #[error("{}", stout::strerror(.0))]
     Failed(#[from] io::Error),
-}
-
-/// Whether the file of a failed download could have grown. It is of no use afterwards.
-/// Call it as the task's user.
-pub fn has_room(partial: &Path) -> bool {
-    let file = File::options().append(true).create(true).open(partial);
-    file.and_then(|mut file| file.write_all(&vec![0; 1 << 20]))
-        .is_ok()
 }
 
 /// Makes `directory`: the cache itself, or with a user that user's directory in it.

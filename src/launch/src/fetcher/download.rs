@@ -12,25 +12,36 @@ use super::{basename, is_net, local_path};
 use crate::info;
 use crate::program::{Call, Output};
 
+/// Why a download has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// It would fail at any destination.
+    #[error("{0}")]
+    Source(String),
+    /// The cause is the destination, or is not known.
+    #[error("{0}")]
+    Other(String),
+}
+
 /// Fetches `uri` into the file `to`.
 pub fn download(
     uri: &str,
     to: &str,
     frameworks_home: Option<&str>,
     stall_timeout: Option<Duration>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let uri = uri.trim_start();
     if let Some(encoded) = stout::downloads::inline_content(uri) {
-        return super::inline::write(encoded, to);
+        return super::inline::write(encoded, to).map_err(Error::Other);
     }
-    basename(uri)?;
-    if let Some(path) = local_path(uri, frameworks_home)? {
+    basename(uri).map_err(Error::Source)?;
+    if let Some(path) = local_path(uri, frameworks_home).map_err(Error::Source)? {
         if !uri.ends_with(&path) {
             crate::info!("Prepended Mesos frameworks home to relative path, making it: '{path}'");
         }
-        return copy(&path, to);
+        return copy(&path, to).map_err(Error::Other);
     }
-    if is_net(uri) { with_curl(uri, to, stall_timeout) } else { with_hadoop(uri, to) }
+    if is_net(uri) { with_curl(uri, to, stall_timeout) } else { with_hadoop(uri, to).map_err(Error::Other) }
 }
 
 /// Creates or empties a file that only its owner may write to, whatever the umask.
@@ -62,7 +73,7 @@ fn output(program: &str, arguments: &[impl AsRef<OsStr>]) -> Result<Output, Stri
     Call::new(program).args(arguments).run().map_err(|error| format!("Failed to execute '{program}': {error}"))
 }
 
-fn with_curl(uri: &str, to: &str, stall_timeout: Option<Duration>) -> Result<(), String> {
+fn with_curl(uri: &str, to: &str, stall_timeout: Option<Duration>) -> Result<(), Error> {
     info!("Downloading resource from '{uri}' to '{to}'");
     let mut arguments: Vec<String> = ["-s", "-L", "-g"].map(str::to_owned).into();
     if let Some(timeout) = stall_timeout {
@@ -70,17 +81,20 @@ fn with_curl(uri: &str, to: &str, stall_timeout: Option<Duration>) -> Result<(),
         arguments.extend(["-Y".to_owned(), "1".to_owned(), "-y".to_owned(), seconds.to_string()]);
     }
     let failed = |why: &str| format!("Error downloading resource: {why}");
-    let file = create(Path::new(to)).map_err(|error| failed(&stout::strerror(&error)))?;
-    let output = super::piped::curl(uri, &arguments, file).map_err(|why| failed(&why.to_string()))?;
+    let file = create(Path::new(to)).map_err(|error| Error::Other(failed(&stout::strerror(&error))))?;
+    let output = super::piped::curl(uri, &arguments, file).map_err(|why| Error::Other(failed(&why.to_string())))?;
     match output.status.code() {
         Some(0) => {}
-        Some(code) => return Err(failed(&curl_error(code))),
-        None => return Err(failed(&format!("curl {}", output.ending()))),
+        Some(code) => return Err(Error::Source(failed(&curl_error(code)))),
+        None => return Err(Error::Source(failed(&format!("curl {}", output.ending())))),
     }
     let code = output.text();
     let (protocol, expected) = if uri.starts_with("ftp") { ("FTP", "226") } else { ("HTTP", "200") };
     let code = code.trim().trim_start_matches('0');
-    if code == expected { Ok(()) } else { Err(format!("Error downloading resource, received {protocol} return code {code}")) }
+    if code != expected {
+        return Err(Error::Source(format!("Error downloading resource, received {protocol} return code {code}")));
+    }
+    Ok(())
 }
 
 /// What libcurl says for the exit codes that are met in practice.

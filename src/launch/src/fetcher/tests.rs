@@ -146,3 +146,23 @@ fn http_is_fetched_and_its_refusals_are_told() {
     let error = sandbox.fetch(&item).unwrap_err();
     assert_eq!(error, format!("Failed to fetch '{uri}': Error downloading resource: Couldn't connect to server"));
 }
+
+#[test]
+fn a_download_is_repeated_past_the_cache_only_if_the_cache_has_failed() {
+    use std::io::{Read, Write};
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let uri = format!("http://{}/file", listener.local_addr().unwrap());
+    let server = std::thread::spawn(move || {
+        for status in ["404 Not Found", "200 OK"] {
+            let (mut peer, _) = listener.accept().unwrap();
+            let _ = peer.read(&mut [0; 4096]).unwrap();
+            write!(peer, "HTTP/1.1 {status}\r\nContent-Length: 4\r\n\r\nbody").unwrap();
+        }
+    });
+    let sandbox = Sandbox::new();
+    let item = |name: &str| format!(r#"{{"uri":{{"value":"{uri}"}},"action":"DOWNLOAD_AND_CACHE","cache_filename":"{name}"}}"#);
+    assert!(sandbox.fetch(&item("c1")).unwrap_err().ends_with("return code 404"));
+    sandbox.fetch(&item("unwritable/c2")).unwrap();
+    assert_eq!(sandbox.read("file"), "body");
+    server.join().unwrap();
+}
