@@ -203,6 +203,22 @@ def test_the_failure_counts_the_other_files(site: Site) -> None:
     assert REFUSED.format("data/0' and 299 more") in said
 
 
+def test_a_sparse_file_keeps_its_holes(tmp_path: Path) -> None:
+    site = Site(tmp_path, "BYPASS_CACHE", has_library=True)
+    disk = tmp_path / "data/disk"
+    disk.parent.mkdir()
+    with disk.open("wb") as file:
+        for start in (1 << 20, 5 << 20):
+            file.seek(start)
+            file.write(b"rows")
+        file.truncate(8 << 20)
+
+    archive = subprocess.check_output(["tar", "-C", tmp_path, "--sparse", "-c", "data/disk"])
+    site.fetch({"app.tar": archive})
+    assert (site.volume / "disk").read_bytes() == disk.read_bytes()
+    assert (site.volume / "disk").stat().st_blocks < 2 * disk.stat().st_blocks
+
+
 def test_a_cache_that_cannot_be_written_is_bypassed(tmp_path: Path) -> None:
     site = Site(tmp_path, "DOWNLOAD_AND_CACHE", has_library=True)
     (tmp_path / "cache").touch()

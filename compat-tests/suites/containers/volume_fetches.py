@@ -1,7 +1,9 @@
 """A task fails if its archive would replace what it has written to its volume."""
 
 import base64
+import io
 import pathlib
+import tarfile
 
 import pytest
 
@@ -73,6 +75,20 @@ def test_a_host_directory_in_the_sandbox_keeps_its_rows(tmp_path: pathlib.Path) 
         container = {"type": "MESOS", "volumes": volumes}
         site.run("echo row >>data/rows", container, uris=seed(site, "data"))
     assert (tmp_path / "rows").read_text() == "old\nrow\n"
+
+
+def test_a_file_that_its_owner_cannot_read_is_fetched_at_each_launch() -> None:
+    packed, entry = io.BytesIO(), tarfile.TarInfo("data/shadow")
+    entry.mode, entry.size = 0, 4
+    with tarfile.open(fileobj=packed, mode="w:gz") as archive:
+        archive.addfile(entry, io.BytesIO(b"root"))
+    content = base64.b64encode(packed.getvalue()).decode()
+    uris = [{"value": f"data:;base64,{content}", "output_file": "app.tgz"}]
+
+    with agent_with_volumes(**DEFAULTS) as site:
+        more = {"user": "nobody", "uris": uris, "resources": (volume(),)}
+        for _ in range(2):
+            assert site.run("stat -c %a,%s data/shadow", **more) == "0,4\n"
 
 
 def test_inline_content_works_up_to_the_stated_limit() -> None:

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs::{self, DirBuilder, File, Metadata, Permissions};
-use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _};
+use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _, Seek as _, SeekFrom};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, symlink};
 use std::panic::resume_unwind;
@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::fcntl::{AT_FDCWD, AtFlags};
 use nix::sys::stat::{Mode, SFlag, mknod};
-use nix::unistd::{AccessFlags, access, geteuid, linkat};
+use nix::unistd::{AccessFlags, Whence, access, geteuid, linkat, lseek};
 
 /// So many files are flushed together, by a few threads, so that they share the disk's round trips.
 const BATCH: usize = 128;
@@ -133,7 +133,18 @@ fn may_set_mode(existing: &Metadata) -> bool {
 /// A running task can have put a link or a pipe there.
 fn open(path: &Path) -> io::Result<File> {
     let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
-    File::options().read(true).custom_flags(flags).open(path)
+    let open = || File::options().read(true).custom_flags(flags).open(path);
+    open().or_else(|error| {
+        let found = path.symlink_metadata()?;
+        if error.kind() != ErrorKind::PermissionDenied || !found.is_file() {
+            return Err(error);
+        }
+
+        // A file such as `etc/shadow` can be closed to its own owner.
+        fs::set_permissions(path, Permissions::from_mode(found.mode() | libc::S_IRUSR))?;
+        let file = open();
+        fs::set_permissions(path, found.permissions()).and(file)
+    })
 }
 
 fn has_same_content(one: File, mut other: File) -> io::Result<bool> {
@@ -148,6 +159,23 @@ fn has_same_content(one: File, mut other: File) -> io::Result<bool> {
         }
         one.consume(length);
     }
+}
+
+/// A sparse file, such as a disk image, can be far larger than its volume.
+fn copy_with_holes(mut from: &File, mut to: &File, length: u64) -> io::Result<()> {
+    let mut end = 0;
+    while end < length {
+        let start = match lseek(from, end.cast_signed(), Whence::SeekData) {
+            Err(Errno::ENXIO) => return to.set_len(length),
+            start => start?,
+        };
+        end = lseek(from, start, Whence::SeekHole)?.cast_unsigned();
+
+        let start = from.seek(SeekFrom::Start(start.cast_unsigned()))?;
+        to.seek(SeekFrom::Start(start))?;
+        io::copy(&mut from.take(end - start), &mut to)?;
+    }
+    Ok(())
 }
 
 /// Adds the entries that the volumes lack, and never replaces one. The error has its entry.
@@ -221,7 +249,7 @@ impl Unfinished {
             .clone()
             .custom_flags(libc::O_TMPFILE)
             .open(directory);
-        let mut copy = if let Ok(file) = unnamed {
+        let copy = if let Ok(file) = unnamed {
             let partial = None;
             Self { file, partial }
         } else {
@@ -235,7 +263,7 @@ impl Unfinished {
             Self { file, partial }
         };
 
-        io::copy(&mut open(&entry.staged)?, &mut copy.file)?;
+        copy_with_holes(&open(&entry.staged)?, &copy.file, entry.found.len())?;
         // Some network file systems refuse it.
         let _ = copy.file.set_modified(entry.found.modified()?);
         Ok(copy)

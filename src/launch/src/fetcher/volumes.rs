@@ -82,12 +82,15 @@ impl Volumes {
 
     /// The real path that `path` will have when the staged links are in their volumes.
     pub fn resolve(&self, path: &Path) -> PathBuf {
-        self.follow(path, &mut 0)
+        match path.strip_prefix(&self.sandbox) {
+            Ok(rest) => self.follow(self.sandbox.clone(), rest, &mut 0),
+            Err(_) => self.follow(PathBuf::new(), path, &mut 0),
+        }
     }
 
-    fn follow(&self, path: &Path, followed: &mut usize) -> PathBuf {
-        let mut real = PathBuf::new();
-        for part in path.components() {
+    /// Follows `path` from the directory `real`.
+    fn follow(&self, mut real: PathBuf, path: &Path, followed: &mut usize) -> PathBuf {
+        for part in path.components().filter(|part| *part != Component::CurDir) {
             if part == Component::ParentDir {
                 real.pop();
                 continue;
@@ -104,7 +107,7 @@ impl Volumes {
                 }
                 *followed += 1;
                 real.pop();
-                real = self.follow(&real.join(target), followed);
+                real = self.follow(real, &target, followed);
             }
         }
         real
