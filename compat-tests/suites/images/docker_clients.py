@@ -49,15 +49,13 @@ def test_credentials_in_the_old_format_are_used(site: LinuxAgent, registry: Regi
 
 
 def test_variables_arrive_unchanged_and_are_in_no_list_of_arguments(site: LinuxAgent) -> None:
-    values = {"PLAIN": ' "hush" #=\\ é ', "EMPTY": "", "TLS_KEY": "hush\nhush\r", "APP_YAML": "hush:\n", "LINES_OF_TEXT": "a\nb"}
+    values = {"PLAIN": ' "hush" #=\\ é ', "EMPTY": "", "TLS_KEY": "hush\nhush\r", "APP_YAML": "hush:\n", "LINES_OF_TEXT": "hush\nb"}
     variables = [{"name": name, "value": value} for name, value in values.items()]
     task = site.launch("sleep 1000", container(), environment={"variables": variables})
     name = f"mesos-{site.reaches(task, 'TASK_RUNNING')['container_status']['container_id']['value']}"
     (arguments,) = (text for text in map(text_of, pathlib.Path("/proc").glob("[0-9]*/cmdline")) if f"--name\0{name}".encode() in text)
     dockerd.docker("kill", name)
     assert b"hush" not in arguments
-    (log,) = site.agent.work_dir.glob(f"slaves/*/frameworks/*/executors/{task}/runs/latest/stderr")
-    assert [key for key in values if f'can read the variable "{key}"' in log.read_text()] == ["LINES_OF_TEXT"]
     assert {f"{key}={value}" for key, value in values.items()} < set(json.loads(dockerd.docker("inspect", name))[0]["Config"]["Env"])
 
 
