@@ -75,6 +75,28 @@ def test_a_value_reaches_the_task_and_no_argument_log_or_status(site: LinuxAgent
     site.kill(task)
 
 
+def test_a_variable_that_a_wrapper_drops_fails_its_task(tmp_path: Path) -> None:
+    wrapper = tmp_path / "docker"
+    wrapper.write_text(f'#!/bin/sh\nexec env -u LOST {dockerd.COMMAND} "$@"\n')
+    wrapper.chmod(0o755)
+
+    with linux_agent(None, **DOCKER | {"docker": wrapper}) as site:
+        kept = environment(KEPT=secret("a\nb"), LOST=secret("one line"))
+        task = site.launch('echo "$KEPT,$LOST"', container(), environment=kept)
+        site.reaches(task, "TASK_FINISHED")
+        assert site.output(task) == "a\nb,one line\n"
+
+        plain = {"variables": [{"name": "LOST", "value": "a\nb"}]}
+        for lost in (plain, environment(LOST=secret("a\nb"))):
+            task = site.launch("echo ran", container(), environment=lost)
+            message = site.reaches(task, "TASK_FAILED")["message"]
+            assert "would not get the variable 'LOST'" in message and not site.output(task)
+
+        launch_executor(site, "custom", plain)
+        assert "the variable 'LOST'" in site.reaches("custom", "TASK_FAILED")["message"]
+        eventually(lambda: not dockerd.names("--filter=status=created"), 60, "no trial is left")
+
+
 @long
 def test_preflight_names_a_variable_that_an_unprivileged_container_cannot_get() -> None:
     key = {"variables": [{"name": "ID_RSA", "value": "a\nb"}]}
@@ -86,6 +108,8 @@ def test_preflight_names_a_variable_that_an_unprivileged_container_cannot_get() 
             return "'ID_RSA'" in str(preflight("agent", *site.agent.arguments(), *flags, status=0))
 
         assert not names_it() and names_it("--docker_unprivileged")
+        warnings = str(preflight("agent", *site.agent.arguments(), status=0))
+        assert f"if the script {dockerd.COMMAND} drops the variable ID_RSA" in warnings
         assert not names_it("--docker_unprivileged", "--disabled_guards=docker_environment")
         site.batch.scheduler.kill(task, kill_policy={"grace_period": {"nanoseconds": 0}})
         site.reaches(task, "TASK_KILLED")

@@ -33,6 +33,7 @@ mod unstarted;
 pub(crate) mod unused_volumes;
 pub(crate) mod user;
 pub(crate) mod volumes;
+mod wrapper;
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};

@@ -100,6 +100,12 @@ impl Docker {
         command
     }
 
+    /// Prints the variables of a container as `NAME=value`, each followed by a line break.
+    pub fn variables(&self, container: &str) -> Vec<String> {
+        let format = "{{range .Config.Env}}{{println .}}{{end}}";
+        self.command(["inspect", "--type=container", "--format", format, container])
+    }
+
     /// Prints an archive with one file of a container.
     pub fn copy(&self, container: &str, path: &str) -> Vec<String> {
         self.command(["cp", &format!("{container}:{path}"), "-"])

@@ -29,7 +29,7 @@ pub use end::End;
 pub use limits::{Limits, Most};
 pub use listing::{Listed, parse_list};
 pub use mounts::{Mount, Origin, clean_path, parse_mounts};
-pub use run::{Run, check_image, network::networks_of_status, variables::{can_hide, check_variable}};
+pub use run::{Run, check_image, network::networks_of_status, variables::{can_hide, check_variable, is_inherited}};
 pub use secrets::without_secrets;
 pub use session::{Session, configured_user};
 pub use version::{PODMAN_HEADER, lacks_containerd, path_after_ping};

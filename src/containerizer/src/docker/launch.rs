@@ -12,7 +12,7 @@ use super::executor::Start;
 use super::image_volumes::{self, Declared, Outcome};
 use super::volumes::backing::Backing;
 use super::volumes::layout::Layout;
-use super::{Target, gpus, image, stop, unprivileged, user, volumes};
+use super::{Target, gpus, image, stop, unprivileged, user, volumes, wrapper};
 use crate::concurrency::blocking::{self, Dependency};
 use crate::concurrency::queues::{self, Job};
 use crate::container::Launch;
@@ -75,7 +75,9 @@ pub async fn pull(agent: &Config, target: &Target, launch: &mut Launch) -> Resul
     }
     if let (Ok(image), Some(info)) = (&image, image::docker_info(config)) {
         let sandbox = Path::new(&config.directory);
-        if !is_restricted(target, config).await?
+        let is_restricted = is_restricted(target, config).await?;
+        wrapper::check(target, &launch.request, image, is_restricted).await?;
+        if !is_restricted
             && let Err(error) =
                 user::give_sandbox(settings, &target.facts.name, info, image, sandbox).await
         {

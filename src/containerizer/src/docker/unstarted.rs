@@ -3,6 +3,7 @@
 //! Podman is asked through its own API, because Docker's client cannot express the request: the
 //! image's volumes would hide the links at their paths.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,6 +11,7 @@ use std::time::Duration;
 use proto::json;
 
 use super::image::RETRY_PAUSES;
+use super::user::Image;
 use super::{Settings, availability, cli};
 use crate::concurrency::retries;
 use crate::error::Error;
@@ -33,11 +35,7 @@ pub async fn look_into<T, F: Future<Output = Result<T, Error>>>(
 ) -> Result<T, Error> {
     let mut pauses = RETRY_PAUSES.into_iter();
     loop {
-        let container = Arc::new(Unstarted {
-            settings: Arc::clone(settings),
-            // With such a name, the next agent removes it as an orphan if this one does not.
-            name: docker::container_name(&uuid::Uuid::new_v4().to_string()),
-        });
+        let container = Unstarted::new(settings);
         let result = match container.create(image, volumes).await {
             Ok(()) => look(Arc::clone(&container)).await,
             Err(error) => Err(error),
@@ -52,7 +50,42 @@ pub async fn look_into<T, F: Future<Output = Result<T, Error>>>(
     }
 }
 
+/// What [`docker::Docker::variables`] prints for a container that was to get `variables` from the
+/// environment of Docker's client.
+pub async fn received_variables(
+    settings: Arc<Settings>,
+    image: Image,
+    variables: BTreeMap<String, String>,
+) -> Result<String, Error> {
+    let (container, docker) = (Unstarted::new(&settings), &settings.docker);
+    let mut words = docker.create(&container.name, &image.id, &image.volumes);
+    let options = variables.keys().flat_map(|name| ["-e", name]);
+    // After `docker -H SOCKET create`.
+    words.splice(4..4, options.map(str::to_owned));
+    let mut create = cli::command(&words);
+    create.envs(variables);
+
+    let received = async {
+        cli::run_in(&settings, create.into(), &words)
+            .await?
+            .result?;
+        let output = cli::run(&settings, &docker.variables(&container.name)).await?;
+        output.result.map(|()| output.text)
+    };
+    let received = received.await;
+    tokio::spawn(container.remove_with_retries());
+    Ok(received?)
+}
+
 impl Unstarted {
+    fn new(settings: &Arc<Settings>) -> Arc<Self> {
+        Arc::new(Self {
+            settings: Arc::clone(settings),
+            // With such a name, the next agent removes it as an orphan if this one does not.
+            name: docker::container_name(&uuid::Uuid::new_v4().to_string()),
+        })
+    }
+
     /// The container shows the image's own files at the `volumes` that the image declares.
     async fn create(&self, image: &str, volumes: &[PathBuf]) -> Result<(), Error> {
         if self.is_podman().await? {

@@ -86,7 +86,7 @@ pub fn check_docker_check(check: &CommandInfo, task: Option<&CommandInfo>) -> Re
     }
 }
 
-fn task_variables_of_hooks(target: &Target) -> BTreeMap<String, String> {
+pub(crate) fn task_variables_of_hooks(target: &Target) -> BTreeMap<String, String> {
     let text = target.facts.task_environment.get();
     let Some(Ok(Value::Object(members))) = text.map(|text| json::parse_value(text.as_bytes()))
     else {

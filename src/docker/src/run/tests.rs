@@ -173,7 +173,7 @@ fn docker_inherits_no_variable_that_could_steer_it() {
         assert_eq!(variables.file, "MESOS_EXECUTOR_AUTHENTICATION_TOKEN=t\n");
         true
     };
-    let names = ["LD_PRELOAD", "PATH", "DOCKER_CONFIG", "A=B_KEY", "DOCKER_KEY", "ID_RSA", "TLS_KEY"];
+    let names = ["LD_PRELOAD", "LD_DEBUG_OUTPUT", "BASH_ENV", "BASH_FUNC_docker%%", "PATH", "DOCKER_CONFIG", "A=B_KEY", "DOCKER_KEY", "ID_RSA", "TLS_KEY"];
     assert_eq!(Vec::from_iter(names.into_iter().filter(|name| inherits(name, None))), ["DOCKER_KEY", "ID_RSA", "TLS_KEY"]);
     assert_eq!(Vec::from_iter(names.into_iter().filter(|name| inherits(name, Some("1:1")))), ["TLS_KEY"]);
 }

@@ -36,8 +36,10 @@ const SECRETS: &[&str] = &[
     "YML",
 ];
 
-/// What docker itself reads. Whoever can launch a privileged container gains nothing by others.
+/// What docker or a wrapper reads. Whoever can launch a privileged container gains nothing by others.
 const STEERING: &[&str] = &[
+    "BASH_ENV",
+    "CONTAINER_HOST",
     "DOCKER_API_VERSION",
     "DOCKER_AUTH_CONFIG",
     "DOCKER_CERT_PATH",
@@ -50,10 +52,21 @@ const STEERING: &[&str] = &[
     "DOCKER_TLS",
     "DOCKER_TLS_VERIFY",
     "HOME",
-    "LD_AUDIT",
-    "LD_LIBRARY_PATH",
-    "LD_PRELOAD",
     "PATH",
+    "PS4",
+    "PYTHONHOME",
+    "PYTHONPATH",
+    "TMPDIR",
+];
+/// The same, by how their names start.
+const STEERING_PREFIXES: &[&str] = &[
+    "BASH_FUNC_",
+    "CONTAINERS_",
+    "GCONV_",
+    "GLIBC_",
+    "LD_",
+    "PERL5",
+    "XDG_",
 ];
 
 /// Docker sets these from `proxies` in its configuration, which overrides `--env-file` but not `-e`.
@@ -100,6 +113,18 @@ fn is_proxy(name: &str) -> bool {
     PROXIES.iter().any(|proxy| proxy.eq_ignore_ascii_case(name))
 }
 
+fn is_steering(name: &str) -> bool {
+    STEERING.contains(&name) || STEERING_PREFIXES.iter().any(|one| name.starts_with(one))
+}
+
+/// Whether a hidden variable must travel in docker's own environment.
+pub fn is_inherited(name: &str, value: &str) -> bool {
+    if is_proxy(name) {
+        return value.contains('@');
+    }
+    !fits_line(name, value)
+}
+
 /// Whether a variable can be kept out of the arguments. [`check_variable`] has the last word.
 pub fn can_hide(name: &str, value: &str) -> bool {
     if is_proxy(name) {
@@ -115,7 +140,7 @@ pub fn check_variable(name: &str, value: &str, is_unprivileged: bool) -> Result<
     }
     let reason = if is_unprivileged {
         "the agent runs with --docker_unprivileged"
-    } else if STEERING.contains(&name) || name.is_empty() || name.contains('=') {
+    } else if is_steering(name) || name.is_empty() || name.contains('=') {
         "the Docker client would misread its name"
     } else {
         return Ok(());
@@ -143,11 +168,11 @@ impl Variables {
             let of_mesos = name.starts_with("MESOS_")
                 && !is_named_like_secret(name)
                 && own().all(|one| one.name != name);
-            let proxy = is_proxy(name);
-            let hidden = run.hide_variables && !of_mesos && (!proxy || value.contains('@'));
+            let is_open_proxy = is_proxy(name) && !is_inherited(name, value);
+            let hidden = run.hide_variables && !of_mesos && !is_open_proxy;
             if !hidden {
                 all.arguments.push(format!("{name}={value}"));
-            } else if !proxy && fits_line(name, value) {
+            } else if !is_inherited(name, value) {
                 all.file += &format!("{name}={value}\n");
             } else {
                 check_variable(name, value, run.user.is_some())?;

@@ -3,6 +3,9 @@
 //!
 //! Only the checkpoints have a task's variables, so frameworks without `checkpoint` are not seen.
 
+use std::fs::File;
+use std::io::Read as _;
+
 use agent::flags::AgentFlags;
 use agent_core::recovered::RecoveredState;
 use cli::mesos::output::escaped;
@@ -30,14 +33,35 @@ fn obstacle_of_variables(flags: &AgentFlags, run: &checkpoints::Run<'_>) -> Opti
     let user = command.user.as_deref().or(run.framework_user());
     let is_unprivileged = flags.docker.docker_unprivileged && user != Some("root");
 
-    let variables = command.environment.iter().flat_map(|all| &all.variables);
-    let mut checks =
-        variables.map(|one| docker::check_variable(&one.name, one.value(), is_unprivileged));
-    let cause = checks.find_map(Result::err)?;
-
     let disabled = flags.security.disabled_guards.as_deref();
     let disabled = guards::parse(disabled.unwrap_or_default()).unwrap_or_default();
-    (!disabled.contains(&Guard::DockerEnvironment)).then(|| format!("fails: {cause}"))
+    if disabled.contains(&Guard::DockerEnvironment) {
+        return None;
+    }
+
+    let variables = || command.environment.iter().flat_map(|all| &all.variables);
+    let mut checks =
+        variables().map(|one| docker::check_variable(&one.name, one.value(), is_unprivileged));
+    if let Some(cause) = checks.find_map(Result::err) {
+        return Some(format!("fails: {cause}"));
+    }
+
+    let inherited = variables().find(|one| docker::is_inherited(&one.name, one.value()))?;
+    let (name, program) = (&inherited.name, &flags.docker.docker);
+    is_script(program).then(|| {
+        format!(
+            "fails if the script {program} drops the variable {name} from its environment, as \
+             sudo does without -E"
+        )
+    })
+}
+
+fn is_script(program: &str) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let mut files = std::env::split_paths(&path).map(|directory| directory.join(program));
+    let file = files.find_map(|path| File::open(path).ok());
+    let mut start = [0; 2];
+    file.is_some_and(|mut file| file.read_exact(&mut start).is_ok()) && start == *b"#!"
 }
 
 /// The checkpoint of a task omits its general check.
