@@ -1,4 +1,5 @@
-//! The decisions of `mesos run`, without a clock, I/O or randomness. The crate `cli` carries them out.
+//! The decisions of `mesos run` and their order, without a clock, I/O or randomness. The crate `cli`
+//! supplies those as a [`runner::Host`].
 //!
 //! ```text
 //!  command line ─┐
@@ -13,8 +14,9 @@
 //! | What does the master know, and can that be trusted? | [`lists`] |
 //! | As which framework does a service subscribe, and when? | [`startup`], [`takeover`], [`volume_claims`] |
 //! | Which tasks are launched and killed? | [`scheduler`], [`placement`], [`capacity`], [`sites`] |
-//! | Which service asks for what another has left of an offer? | [`relay`] |
+//! | Which service asks for what another has left of an offer? | [`leftovers`] |
 //! | Which process of a group runs the services, and what does a reload change? | [`group`] |
+//! | In which order does a process ask, decide and act? | [`runner`] |
 //!
 //! Invariants:
 //!
@@ -38,10 +40,11 @@ pub mod definition;
 #[cfg(test)]
 mod drain_tests;
 pub mod group;
+pub mod leftovers;
 pub mod lists;
 pub mod placement;
 pub mod pulls;
-pub mod relay;
+pub mod runner;
 pub mod scheduler;
 pub mod sites;
 pub mod startup;

@@ -1,7 +1,7 @@
 //! The master's lists of agents and frameworks, and whether they can be trusted.
 //!
 //! A new leader learns in two steps. Until it has read its registry, it answers with empty lists,
-//! so a [`Reading`] from that time yields no [`Lists`]. It then knows which agents exist, but
+//! so [`UncheckedLists`] from that time yield no [`Lists`]. It then knows which agents exist, but
 //! learns of frameworks and tasks only as those agents reregister.
 
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 /// What a master has answered, in the order of the fields. In that order, the frameworks have the
 /// tasks of every agent that is registered.
-pub struct Reading {
+pub struct UncheckedLists {
     /// Whether its v1 API has responded, which it refuses with the status 503 until then.
     pub has_registry: bool,
     pub agents: Vec<Agent>,
@@ -130,7 +130,7 @@ impl From<Value> for Container {
     }
 }
 
-impl Reading {
+impl UncheckedLists {
     /// `None` if the lists may be empty only because the master knows nothing yet.
     pub fn trusted(self) -> Option<Lists> {
         // Even the agents that have not reregistered come from the registry.

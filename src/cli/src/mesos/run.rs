@@ -1,38 +1,28 @@
 //! `mesos run`: a small framework on `mesos-sdk` that runs one task, or keeps replicas of a service running.
 //!
-//! ```text
-//!                 events                 inputs
-//!   master ◄──────────────► session ◄──────────────► service_core (pure)
-//!                  calls       │         effects
-//!                              ▼ reports
-//!                        job or service ──► the terminal
-//! ```
-//!
-//! All decisions are in the crate `service-core`. A service's second start finds its framework in
-//! the master's [`lists`]. [`arguments`] and [`directory`] read definitions, and [`reporting`] has
-//! what is printed. [`group`] runs the services of files in one process, and elects a leader among
-//! such processes.
+//! All decisions and their order are in [`service_core::runner`]. [`host`] and [`subscription`]
+//! make its requests, and [`reporting`] words its events. [`job`], [`service`] and [`group`] start
+//! a single task, one service, or the services of files, whose definitions [`arguments`] and
+//! [`directory`] read.
 //!
 //! Upstream: none.
 
 mod arguments;
-mod coalesced;
 mod config_files;
 pub mod directory;
+mod failure;
 mod group;
+mod host;
 mod job;
-mod labels;
 pub mod lists;
-mod relay;
 mod reporting;
 mod service;
-mod session;
-mod shared_cluster;
 mod signals;
-mod torn_down;
+mod subscription;
 
 use std::time::{Duration, Instant};
 
+use service_core::runner::QUIET_PERIOD;
 use service_core::takeover::Permissions;
 
 pub use self::arguments::{Arguments, EPILOGUE};
@@ -109,7 +99,7 @@ async fn wait_for_master(settings: Settings, options: &Options) -> Result<Cluste
         {
             return Err(failure);
         }
-        if !has_reported && started.elapsed() >= reporting::progress::QUIET_PERIOD {
+        if !has_reported && started.elapsed() >= QUIET_PERIOD {
             note("Waiting for a master");
             has_reported = true;
         }

@@ -3,7 +3,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::group::plan::Reload;
 use crate::group::rules::State;
-use crate::lists::Reading;
+use crate::lists::UncheckedLists;
 
 fn database(hosts: &str) -> Definition {
     let replicas = hosts.split(' ').count();
@@ -51,7 +51,7 @@ fn lists(frameworks: &[Value], recovering: &str) -> Lists {
         is_recovering: host == recovering,
         ..Agent::default()
     });
-    let reading = Reading {
+    let reading = UncheckedLists {
         has_registry: true,
         agents: agents.into(),
         frameworks: serde_json::from_value(json!({"frameworks": frameworks})).unwrap(),

@@ -4,15 +4,19 @@
 //! * A service has one framework.
 //! * A volume has one replica, and a service with data never starts on only empty volumes.
 //! * A healthy replica is killed only for an update or as a surplus, and while enough others serve.
+//! * No service is hurried to an agent that has just got all replicas of another.
 
 mod kills;
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use proto::mesos::v1::TaskInfo;
 use service_core::Definition;
+use service_core::definition::Definitions;
 use service_core::group::rules::{Record, State};
 use service_core::lists::{Framework, Lists};
+use service_core::placement::LIST_INTERVAL;
 
 pub use self::kills::Witness;
 use crate::cluster::{Replica, Standing};
@@ -63,7 +67,15 @@ impl World {
         own.filter(move |replica| replica.framework.name == name)
     }
 
-    pub fn note_applied(&mut self, definition: &Definition, record: &Record) {
+    /// All definitions then count as applied.
+    pub fn note_start_without_election(&mut self, definitions: &Definitions) {
+        for (name, definition) in definitions {
+            self.note_applied(definition, &Record::default());
+            self.facts_of(name).has_recorded_id = false;
+        }
+    }
+
+    fn note_applied(&mut self, definition: &Definition, record: &Record) {
         let facts = self.facts_of(&definition.name);
         if facts.was_run_by_hand {
             // A reload that takes a service back from a command line removes the recorded ID.
@@ -73,8 +85,12 @@ impl World {
         facts.permitted = [definition.hash()].into();
     }
 
-    /// A member has written its record.
-    pub fn note_record(&mut self, name: &str, record: &Record) {
+    /// A member has written its record, or a reload that has `applied` a definition.
+    pub fn note_record(&mut self, name: &str, record: &Record, applied: Option<&Definition>) {
+        self.log(format_args!("The record of {name} is {record:?}"));
+        if let Some(definition) = applied {
+            return self.note_applied(definition, record);
+        }
         let facts = self.facts_of(name);
         facts.has_recorded_id = record.state != State::Ended && record.framework_id.is_some();
         if record.state != State::Running {
@@ -191,8 +207,26 @@ impl World {
         }
     }
 
+    /// The process is sending a SUBSCRIBE, a launch or a kill.
+    pub fn check_lease(&mut self, machine: usize) {
+        if !self.leads(machine) {
+            self.fail("a process acts without a lease".to_owned());
+        }
+    }
+
+    /// A service asks for the rest of an offer. After one that has all its replicas on one agent,
+    /// the others must first have the time to notice an agent that registers a little later.
+    pub fn check_hurry(&mut self, name: &str, stacked_at: Option<Duration>) {
+        self.took(Path::AskedForLeftovers);
+        if stacked_at.is_some_and(|time| self.now < time + LIST_INTERVAL) {
+            self.fail(format!(
+                "{name} is hurried after a launch without redundancy"
+            ));
+        }
+    }
+
     /// `replica` is about to start.
-    pub fn check_launch(&mut self, replica: &Replica, task: &TaskInfo, definition: &Definition) {
+    pub fn check_launch(&mut self, replica: &Replica, task: &TaskInfo, table: Table) {
         let (name, id) = (replica.framework.name, &replica.framework.id);
         if self.replicas.iter().any(|other| other.id == replica.id) {
             self.fail(format!("{name} reuses a task ID"));
@@ -203,7 +237,7 @@ impl World {
         }
         self.facts_of(name).framework_id = Some(id.clone());
         if name == DB {
-            self.check_volume(replica, task, Table::of(definition));
+            self.check_volume(replica, task, table);
         }
     }
 
@@ -213,7 +247,9 @@ impl World {
             self.fail("db starts without its volume".to_owned());
         }
         let is_writer = |other: &Replica| other.is_alive() && other.agent == replica.agent;
-        if self.replicas_of(DB).any(is_writer) {
+        let is_stopping =
+            |(other, _): &(Replica, _)| other.framework.name == DB && is_writer(other);
+        if self.replicas_of(DB).any(is_writer) || self.stopping.iter().any(is_stopping) {
             self.fail("a volume has two replicas".to_owned());
         }
 

@@ -26,6 +26,7 @@ const FAULTS: &[(usize, Fault)] = &[
     (1, Simulation::delete_records),
     (6, |all| all.world().partition_agent()),
     (2, |all| all.world().reboot_agent()),
+    (2, |all| all.world().reboot_all_agents()),
     (2, |all| all.world().drain_agent()),
     (4, |all| all.world().harm_replica()),
     (12, Simulation::change_files),
@@ -52,6 +53,14 @@ impl World {
     fn reboot_agent(&mut self) {
         let (agent, until) = (self.below(AGENTS), self.within(40));
         self.reboot(agent, until);
+    }
+
+    /// After a loss of power, they register one after the other.
+    fn reboot_all_agents(&mut self) {
+        for agent in 0..AGENTS {
+            let until = self.within(20);
+            self.reboot(agent, until);
+        }
     }
 
     fn drain_agent(&mut self) {

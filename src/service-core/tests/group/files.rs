@@ -1,4 +1,4 @@
-//! The operator's service files: `web` has no volume, and `db` has one on each of its hosts.
+//! The operator's service files: `web` and `api` have no volume, and `db` has one on each of its hosts.
 
 use std::fmt;
 use std::rc::Rc;
@@ -7,6 +7,7 @@ use service_core::Definition;
 use service_core::definition::{Definitions, file};
 
 pub const WEB: &str = "web";
+pub const API: &str = "api";
 pub const DB: &str = "db";
 pub const VOLUME: &str = "data";
 pub const BROKEN: &str = "broken";
@@ -24,14 +25,14 @@ pub struct Table {
     pub first_host: usize,
     /// It has a count of 0, and keeps the hosts of `replicas`.
     pub is_stopped: bool,
-    /// These two are only for `web`.
+    /// These two are not for `db`.
     pub is_unique: bool,
     pub surge: usize,
 }
 
 /// Each service has its own role, and resources that are reserved for it.
 pub fn role_of(name: &str) -> &'static str {
-    if name == DB { DB } else { WEB }
+    [API, DB, WEB].into_iter().find(|one| *one == name).unwrap()
 }
 
 pub fn hostname(agent: usize) -> String {

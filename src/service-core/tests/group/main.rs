@@ -1,9 +1,8 @@
 //! A whole group of `mesos run --file` under seeded faults, on a virtual clock.
 //!
 //! ```text
-//!  faults ─► files, signals ─► shell, once for each process ─► cluster: master and agents
-//!                               │      │                         │
-//!                        zookeeper   service_core (real)       checks
+//!  faults ─► files, signals ─► the real runner, in each process ─► host ─► cluster, zookeeper
+//!                                                                   └────► checks
 //! ```
 //!
 //! A seed injects [`faults`], and then [`recovery`] ends them and waits for the services. The
@@ -14,8 +13,8 @@ mod checks;
 mod cluster;
 mod faults;
 mod files;
+mod host;
 mod recovery;
-mod shell;
 mod simulation;
 mod world;
 mod zookeeper;

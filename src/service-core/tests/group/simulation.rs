@@ -2,17 +2,16 @@
 
 use std::cell::{RefCell, RefMut};
 use std::rc::Rc;
-use std::task::{Context, Waker};
 use std::time::Duration;
 
 use crate::checks::Facts;
-use crate::files::{self, DB, Table, WEB};
-use crate::shell::{self, Host, Job};
+use crate::files::{self, API, DB, Table, WEB};
+use crate::host::{Host, Process};
 use crate::world::{MACHINES, TERMINAL, TICK, World};
 
 pub struct Simulation {
     world: Rc<RefCell<World>>,
-    processes: [Option<Job>; MACHINES],
+    processes: [Option<Process>; MACHINES],
     /// When each machine's unit starts its process.
     starts: [Option<Duration>; MACHINES],
     /// The machines of the group.
@@ -28,13 +27,13 @@ impl Simulation {
             true => 2 + world.below(2),
             false => 1,
         };
-        let names = world.pick(&[&[WEB][..], &[DB], &[DB, WEB]]);
+        let names = world.pick(&[&[WEB][..], &[DB], &[DB, WEB], &[API, WEB]]);
         let mut tables = Vec::new();
         for name in names {
             world.facts.insert(name, Facts::default());
             tables.push(Table {
                 name,
-                release: 0,
+                release: world.serial(),
                 is_broken: false,
                 replicas: world.random_scale(name),
                 first_host: 0,
@@ -90,12 +89,13 @@ impl Simulation {
         for machine in (first..first + MACHINES).map(|index| index % MACHINES) {
             if self.starts[machine].take_if(|time| now >= *time).is_some() {
                 self.world().log(format_args!("p{machine} starts"));
-                self.processes[machine] = Some(Box::pin(shell::run_group(self.host(machine))));
+                self.processes[machine] = Some(Process::of_group(self.host(machine)));
             }
-            if now >= self.world().machines[machine].paused_until {
-                let mut context = Context::from_waker(Waker::noop());
-                self.processes[machine].take_if(|job| job.as_mut().poll(&mut context).is_ready());
+            let is_paused = now < self.world().machines[machine].paused_until;
+            if let Some(process) = self.processes[machine].as_ref().filter(|_| !is_paused) {
+                process.poll();
             }
+            self.processes[machine].take_if(|process| process.has_ended());
         }
     }
 
@@ -111,11 +111,9 @@ impl Simulation {
         let mut world = self.world();
         world.log(format_args!("p{machine} ends. Graceful: {is_graceful}"));
         if is_graceful {
-            world.resign(machine);
+            world.close_sessions(machine);
         }
-        let state = &mut world.machines[machine];
-        (state.node, state.lease) = (None, None);
-        state.paused_until = Duration::ZERO;
+        world.machines[machine].paused_until = Duration::ZERO;
     }
 
     /// Checks the tables out on these machines, and signals their processes.
@@ -136,8 +134,7 @@ impl Simulation {
     pub fn run_by_hand(&mut self, table: Table) {
         self.world().log(format_args!("BY HAND {table:?}"));
         let definition = files::parse(&[table])[table.name].clone();
-        let process = shell::run_by_hand(self.host(TERMINAL), definition);
-        self.processes[TERMINAL] = Some(Box::pin(process));
+        self.processes[TERMINAL] = Some(Process::by_hand(self.host(TERMINAL), &definition));
     }
 
     /// Returns whether a command line was running.

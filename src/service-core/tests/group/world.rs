@@ -3,15 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write as _};
 use std::rc::Rc;
+use std::sync::Weak;
 use std::time::Duration;
 
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
 use service_core::definition::Definitions;
-use service_core::group::lease::Lease;
+use service_core::runner::Leadership;
 
 use crate::checks::Facts;
 use crate::cluster::{AGENTS, Agent, Master, Replica};
+use crate::host::Candidacy;
 use crate::zookeeper::ZooKeeper;
 
 pub const TICK: Duration = Duration::from_millis(500);
@@ -33,6 +35,9 @@ pub enum Path {
     ClaimLost,
     TookOverReplicas,
     Displaced,
+    AskedForLeftovers,
+    PublishedWait,
+    AwaitedTornDown,
     LeaseEnded,
     MadeWay,
     HeldOldFiles,
@@ -66,6 +71,8 @@ impl Path {
         Self::ClaimLost,
         Self::TookOverReplicas,
         Self::Displaced,
+        Self::AskedForLeftovers,
+        Self::PublishedWait,
         Self::LeaseEnded,
         Self::MadeWay,
         Self::HeldOldFiles,
@@ -96,9 +103,8 @@ pub struct Machine {
     pub paused_until: Duration,
     pub without_master_until: Duration,
     pub without_zookeeper_until: Duration,
-    /// These two belong to its process. They are here for ZooKeeper's pings and for the checks.
-    pub node: Option<String>,
-    pub lease: Option<Lease>,
+    /// That of its process, for the checks.
+    pub leadership: Weak<Leadership<Candidacy>>,
 }
 
 pub struct World {
@@ -113,6 +119,10 @@ pub struct World {
     pub replicas: Vec<Replica>,
     /// How many replicas of one service fit on an agent.
     pub slots: usize,
+    /// If set, the master offers each agent to one framework at a time, in rounds of this interval.
+    pub allocation_interval: Option<Duration>,
+    /// The replicas of torn-down frameworks, each with the end of its grace period.
+    pub stopping: Vec<(Replica, Duration)>,
     /// By the name of the service.
     pub facts: BTreeMap<&'static str, Facts>,
     /// The services that the last reload of a leader has refused.
@@ -136,6 +146,8 @@ impl World {
             agents: Default::default(),
             replicas: Vec::new(),
             slots: 1 + random.next_u64() as usize % 3,
+            allocation_interval: random.next_u64().is_multiple_of(2).then_some(seconds(2)),
+            stopping: Vec::new(),
             facts: BTreeMap::new(),
             refused: None,
             outcome: Outcome::default(),
@@ -202,7 +214,10 @@ impl World {
 
     /// Whether the machine's process may act: it holds the lease, or needs none.
     pub fn leads(&self, machine: usize) -> bool {
-        let lease = self.machines[machine].lease;
+        let lease = self.machines[machine]
+            .leadership
+            .upgrade()
+            .map(|one| one.lease());
         !self.has_election || machine == TERMINAL || lease.is_some_and(|one| one.is_valid(self.now))
     }
 }

@@ -1,29 +1,25 @@
 //! The group's nodes in ZooKeeper. Each member's node stands for its session.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::rc::{Rc, Weak};
 use std::time::Duration;
-
-use service_core::group::handover::{self, Standby};
-use service_core::group::lease::{Position, position};
 
 use crate::world::{World, seconds};
 
 pub const SESSION_TIMEOUT: Duration = seconds(10);
 
-/// Those of the definitions of one process.
-pub type Hashes = BTreeSet<String>;
-
 #[derive(Default)]
 pub struct ZooKeeper {
     pub members: BTreeMap<String, Node>,
     /// In JSON, by the name of the service.
-    pub records: BTreeMap<String, String>,
+    pub records: BTreeMap<String, Vec<u8>>,
 }
 
 pub struct Node {
     last_heard: Duration,
-    /// Set while its standby says that it reaches a master.
-    pub hashes: Option<Hashes>,
+    machine: usize,
+    client: Weak<String>,
+    pub content: Vec<u8>,
 }
 
 impl World {
@@ -33,11 +29,10 @@ impl World {
 
     /// A client pings while its process runs.
     pub fn advance_zookeeper(&mut self) {
-        for machine in &self.machines {
-            if self.now >= machine.paused_until.max(machine.without_zookeeper_until)
-                && let Some(name) = &machine.node
-                && let Some(node) = self.zookeeper.members.get_mut(name)
-            {
+        for node in self.zookeeper.members.values_mut() {
+            let machine = &self.machines[node.machine];
+            let is_heard = self.now >= machine.paused_until.max(machine.without_zookeeper_until);
+            if is_heard && node.client.strong_count() > 0 {
                 node.last_heard = self.now;
             }
         }
@@ -45,55 +40,25 @@ impl World {
         members.retain(|_, node| self.now < node.last_heard + SESSION_TIMEOUT);
     }
 
-    pub fn join(&mut self, machine: usize) {
-        let name = format!("{machine}-{:010}", self.serial());
+    /// Returns the name of the new node, which stands for its client.
+    pub fn join(&mut self, machine: usize) -> Rc<String> {
+        let name = Rc::new(format!("{machine}-{:010}", self.serial()));
         let node = Node {
             last_heard: self.now,
-            hashes: None,
+            machine,
+            client: Rc::downgrade(&name),
+            content: Vec::new(),
         };
-        self.zookeeper.members.insert(name.clone(), node);
-        self.machines[machine].node = Some(name);
+        self.zookeeper.members.insert(name.to_string(), node);
+        name
     }
 
-    /// `None` once the session has expired.
-    pub fn node_of(&mut self, machine: usize) -> Option<&mut Node> {
-        let name = self.machines[machine].node.as_ref()?;
-        self.zookeeper.members.get_mut(name)
-    }
-
-    pub fn position_of(&self, machine: usize) -> Position {
-        let members: Vec<_> = self.zookeeper.members.keys().cloned().collect();
-        let own = self.machines[machine].node.as_deref();
-        position(&members, own.unwrap_or_default())
-    }
-
-    pub fn has_successor(&self, leader: usize, hashes: &Hashes) -> bool {
-        let own = self.machines[leader].node.as_ref();
-        let others = self
-            .zookeeper
-            .members
-            .iter()
-            .filter(|(name, _)| Some(*name) != own);
-        let standbys = others.filter_map(|(name, node)| {
-            Some(Standby {
-                member: name.clone(),
-                hashes: node.hashes.clone()?,
-            })
-        });
-        let records = self.zookeeper.records.values();
-        let records: Vec<_> = records
-            .map(|json| serde_json::from_str(json).unwrap())
-            .collect();
-        handover::has_successor(&standbys.collect::<Vec<_>>(), &records, hashes)
-    }
-
-    /// If ZooKeeper does not hear of it, the node stays until the session expires.
-    pub fn resign(&mut self, machine: usize) {
-        self.machines[machine].lease = None;
-        if let Some(name) = self.machines[machine].node.take()
-            && self.reaches_zookeeper(machine)
-        {
-            self.zookeeper.members.remove(&name);
+    /// If ZooKeeper does not hear of that, a node stays until its session expires.
+    pub fn close_sessions(&mut self, machine: usize) {
+        if self.reaches_zookeeper(machine) {
+            self.zookeeper
+                .members
+                .retain(|_, node| node.machine != machine);
         }
     }
 }

@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use mesos_sdk::v1::types::task_status::Reason;
 use mesos_sdk::v1::types::{TaskState, TaskStatus};
+use service_core::runner::{Runner, Session};
 use service_core::{Definition, volume_claims};
 use tokio::time::timeout;
 
+use super::host::Host;
 use super::reporting::streams::Streams;
 use super::reporting::{input, messages};
-use super::session::{Context, Session, framework_info};
 use super::signals::Signals;
-use super::{lists, torn_down};
+use super::subscription::framework_info;
 use crate::exit_status;
 use crate::mesos::cluster::Cluster;
 use crate::mesos::output::{escaped, note};
@@ -39,7 +40,7 @@ const AGENT_PASSWORD_HINT: &str = "To read output, the principal needs a passwor
 struct Job<'a> {
     definition: &'a Definition,
     is_verbose: bool,
-    session: Session,
+    session: Session<Host>,
     streams: Streams,
     has_started: bool,
     has_timed_out: bool,
@@ -50,24 +51,31 @@ struct Job<'a> {
 
 /// `service` is the one of `--from`.
 pub async fn run(
-    mut cluster: Cluster,
+    cluster: Cluster,
     definition: &Definition,
     service: Option<&Definition>,
     is_verbose: bool,
 ) -> Result<u8, Failure> {
-    await_volumes(&mut cluster, definition, service).await?;
+    let runner = Runner::new(Host::new(cluster).await?);
+    await_volumes(&runner, definition, service).await?;
 
     let mut signals = Signals::new()?;
     let has_warned = input::warn_if_present();
     // No service can have this name.
     let name = format!("run:{}", definition.name);
-    let framework = framework_info(&cluster, definition, name, FAILOVER_TIMEOUT)?;
-    let context = Context::alone(cluster).await?;
+    let framework = framework_info(&runner.host.cluster(), definition, name, FAILOVER_TIMEOUT)?;
     let template = Template::new(definition).into();
     let mut job = Job {
         definition,
         is_verbose,
-        session: Session::start(context, framework, Goal::Once, template, Start::default())?,
+        session: Session::start(
+            runner,
+            None,
+            framework,
+            Goal::Once,
+            template,
+            Start::default(),
+        )?,
         streams: Streams::new(is_verbose),
         has_started: false,
         has_timed_out: false,
@@ -111,7 +119,7 @@ pub async fn run(
 }
 
 async fn await_volumes(
-    cluster: &mut Cluster,
+    runner: &Runner<Host>,
     definition: &Definition,
     service: Option<&Definition>,
 ) -> Result<(), Failure> {
@@ -120,8 +128,7 @@ async fn await_volumes(
     }
 
     // The task would wait for a service's volume, and then keep a replica from starting.
-    let name = service.map(|one| one.name.as_str());
-    let lists = lists::read(cluster, name.as_slice()).await?;
+    let lists = runner.lists(service.map(|one| &one.name)).await?;
     let is_own = |framework: &Framework| service.is_some_and(|one| one.name == framework.name);
     let (own, others): (Vec<_>, Vec<_>) = lists.frameworks.iter().partition(|one| is_own(one));
     let running = own.into_iter().filter(|one| !one.is_stopped());
@@ -136,7 +143,7 @@ async fn await_volumes(
     }
     volume_claims::check_conflict(definition, None, others)
         .map_err(|conflict| Failure::new(escaped(&format!("Cannot start the task: {conflict}"))))?;
-    torn_down::wait_for_replicas(cluster, definition, &lists).await;
+    runner.await_torn_down_replicas(definition, &lists).await;
     Ok(())
 }
 

@@ -1,7 +1,7 @@
 //! Reads the master's lists of agents and frameworks.
 
 use libprocess::http::StatusCode;
-use service_core::lists::{Agent, Lists, Reading};
+use service_core::lists::{Agent, Lists, UncheckedLists};
 
 use crate::mesos::client::Server;
 use crate::mesos::cluster::{Cluster, follow_leader};
@@ -33,7 +33,7 @@ pub async fn read_once(master: &Server, names: &[&str]) -> Result<Lists, Failure
         hostname: agent.hostname,
         pid: agent.pid,
     });
-    let reading = Reading {
+    let reading = UncheckedLists {
         has_registry,
         agents: agents.collect(),
         frameworks,

@@ -20,7 +20,7 @@ const NEWS_DELAY: Duration = seconds(3);
 /// What the checks remember about one scheduler.
 pub struct Witness {
     machine: usize,
-    table: Table,
+    pub table: Table,
     hash: String,
     version: String,
     known_versions: Vec<String>,
@@ -29,6 +29,8 @@ pub struct Witness {
     /// The tasks that it has decided to kill.
     condemned: BTreeSet<String>,
     has_seen_failure: bool,
+    /// It has several replicas that it has not given up, and they are on the same agent.
+    pub has_all_on_one_agent: bool,
 }
 
 impl Witness {
@@ -42,6 +44,7 @@ impl Witness {
             listed_at: Duration::ZERO,
             condemned: BTreeSet::new(),
             has_seen_failure: false,
+            has_all_on_one_agent: false,
         }
     }
 
@@ -66,6 +69,7 @@ impl World {
 
     /// The scheduler is sending a launch or a kill.
     pub fn check_authority(&mut self, witness: &Witness) {
+        self.check_lease(witness.machine);
         let name = witness.table.name;
         if witness.machine != TERMINAL && !self.facts[name].permitted.contains(&witness.hash) {
             self.fail(format!("{name} runs a definition that nobody has applied"));
@@ -73,6 +77,9 @@ impl World {
     }
 
     pub fn check_effects(&mut self, witness: &mut Witness, core: &Scheduler, effects: &[Effect]) {
+        let agents: BTreeSet<_> = core.live().map(|task| &task.agent).collect();
+        witness.has_all_on_one_agent = agents.len() == 1 && core.live().count() > 1;
+
         let mut is_update = false;
         for effect in effects {
             match effect {

@@ -36,6 +36,8 @@ pub struct Agent {
 impl World {
     pub fn disconnect_agent(&mut self, agent: usize, until: Duration) {
         self.log(format_args!("node{agent} is away until {until:?}"));
+        // Limit: a new service does not wait for the stopping replicas of an agent that is away.
+        self.stopping.retain(|(replica, _)| replica.agent != agent);
         let state = &mut self.agents[agent];
         state.away_until = state.away_until.max(until);
         if state.standing == Standing::Connected {
@@ -104,6 +106,7 @@ impl World {
     fn reregister(&mut self, agent: usize) {
         self.log(format_args!("node{agent} reregisters"));
         let before = std::mem::replace(&mut self.agents[agent].standing, Standing::Connected);
+        self.master.next_round = self.now;
         let mut has_old_labels = false;
         for replica in self.replicas.iter_mut().filter(|one| one.agent == agent) {
             // The first agent to name a framework determines its labels.
@@ -125,6 +128,16 @@ impl World {
         if has_old_labels {
             self.took(Path::OldLabelsRecovered);
         }
+    }
+
+    /// The IDs of those that have a container there.
+    pub fn frameworks_on(&self, agent: usize) -> Vec<String> {
+        let all = self
+            .replicas
+            .iter()
+            .chain(self.stopping.iter().map(|(replica, _)| replica));
+        let here = all.filter(|one| one.agent == agent && one.is_alive());
+        here.map(|one| one.framework.id.clone()).collect()
     }
 
     /// Whether the master knows the agent's tasks.

@@ -3,22 +3,21 @@
 use proto::mesos::v1::TaskState::{TaskDropped, TaskGone, TaskUnreachable};
 use proto::mesos::v1::TaskStatus;
 use proto::mesos::v1::task_status::Reason;
-use service_core::Definition;
 use service_core::lists::Label;
 use service_core::placement::Launch;
 use service_core::scheduler::Task;
 
 use super::replicas::status;
 use super::{Replica, Standing, index_of};
-use crate::files::BROKEN;
+use crate::files::{BROKEN, Table};
 use crate::world::World;
 
 /// In seconds. A version that lasts for 10 s counts as good.
 const LONGEST_BROKEN_LIFE: usize = 7;
 
 impl World {
-    /// `definition` is that of the scheduler, and only serves the checks.
-    pub fn launch(&mut self, framework_id: &str, launch: Launch, definition: &Definition) {
+    /// `table` is that of the scheduler, and only serves the checks.
+    pub fn launch(&mut self, framework_id: &str, launch: Launch, table: Table) {
         let is_valid = self.take_offer(&launch.offer).is_some();
         for (task, _) in launch.tasks {
             let (id, agent) = (&task.task_id.value, index_of(&task.agent_id.value));
@@ -38,7 +37,7 @@ impl World {
             }
             let is_broken = task.command.as_ref().unwrap().value() == BROKEN;
             replica.fails_at = is_broken.then(|| self.within(LONGEST_BROKEN_LIFE));
-            self.check_launch(&replica, &task, definition);
+            self.check_launch(&replica, &task, table);
             self.replicas.push(replica);
         }
     }

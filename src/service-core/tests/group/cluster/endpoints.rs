@@ -58,24 +58,29 @@ impl World {
         }
     }
 
-    /// The response of `/slaves`, with the resources of one role.
-    pub fn slaves(&self, role: &str) -> ListedAgents {
+    /// The response of `/slaves`.
+    pub fn slaves(&self) -> ListedAgents {
         let registered = (0..AGENTS).filter(|agent| self.is_registered(*agent));
-        let slaves = registered.map(|agent| self.slave(role, agent)).collect();
+        let slaves = registered.map(|agent| self.slave(agent)).collect();
         serde_json::from_value(Value::from_iter([("slaves", Value::Array(slaves))])).unwrap()
     }
 
     /// The memory in use is subtracted in advance, which keeps the response small.
-    fn slave(&self, role: &str, agent: usize) -> Value {
-        let free = REPLICA_MEMORY * (self.slots - self.used_slots(role, agent)) as f64;
+    fn slave(&self, agent: usize) -> Value {
+        let (mut reserved, mut volumes) = (json!({}), json!({}));
+        for role in self.facts.keys() {
+            let free = REPLICA_MEMORY * (self.slots - self.used_slots(role, agent)) as f64;
+            reserved[role] = json!({"cpus": 1, "mem": free});
+            volumes[role] = json!([{"disk": {"persistence": {"id": VOLUME}}}]);
+        }
         json!({
             "id": agent.to_string(),
             "hostname": hostname(agent),
             "active": self.is_connected(agent) && !self.is_drained(agent),
             "deactivated": self.is_drained(agent),
             "drain_info": self.is_drained(agent).then_some(true),
-            "reserved_resources": {role: {"cpus": 1, "mem": free}},
-            "reserved_resources_full": {role: [{"disk": {"persistence": {"id": VOLUME}}}]},
+            "reserved_resources": reserved,
+            "reserved_resources_full": volumes,
         })
     }
 }

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
-use proto::mesos::v1::TaskStatus;
 use proto::mesos::v1::task_status::{Reason, Source};
+use proto::mesos::v1::{FrameworkInfo, TaskStatus};
 use service_core::lists::Label;
 use service_core::scheduler::Input;
 
 use super::offers::{Filter, Outstanding};
 use super::{AGENTS, Replica, Standing};
+use crate::files::role_of;
 use crate::world::World;
 
 /// The parts of a `FrameworkInfo` that matter here.
@@ -24,6 +25,23 @@ pub struct Info {
     pub labels: Vec<Label>,
     /// A scheduler has sent later labels, which an agent has missed.
     pub is_outdated: Cell<bool>,
+}
+
+impl Info {
+    pub fn new(framework: &FrameworkInfo, machine: usize) -> Self {
+        let labels = framework.labels.iter().flat_map(|all| &all.labels);
+        let labels = labels.map(|label| Label {
+            key: label.key.clone(),
+            value: label.value().to_owned(),
+        });
+        Self {
+            id: framework.id.clone().unwrap_or_default().value,
+            name: role_of(&framework.name),
+            machine,
+            labels: labels.collect(),
+            is_outdated: false.into(),
+        }
+    }
 }
 
 pub enum Event {
@@ -50,6 +68,7 @@ pub struct Master {
     pub frameworks: BTreeMap<String, Framework>,
     pub(super) completed: Vec<Rc<Info>>,
     pub(super) offers: Vec<Outstanding>,
+    pub(super) next_round: Duration,
 }
 
 impl Framework {
@@ -104,6 +123,8 @@ impl World {
         for framework in self.master.frameworks.values() {
             framework.send(Event::Input(Input::Disconnected));
         }
+        // Limit: the next master cannot tell a new service of the replicas that are stopping.
+        self.stopping.clear();
         let elected_at = self.within(4);
         self.master = Master {
             term: self.master.term + 1,
@@ -183,6 +204,10 @@ impl World {
         framework.send(Event::Input(Input::Disconnected));
         self.master.completed.push(framework.info);
         self.master.offers.retain(|offer| offer.framework_id != id);
-        self.replicas.retain(|replica| replica.framework.id != id);
+        let until = self.within(10);
+        let own = self
+            .replicas
+            .extract_if(.., |replica| replica.framework.id == id);
+        self.stopping.extend(own.map(|replica| (replica, until)));
     }
 }

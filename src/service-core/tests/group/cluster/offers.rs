@@ -35,6 +35,11 @@ impl World {
     }
 
     pub(super) fn send_offers(&mut self) {
+        if self.now < self.master.next_round {
+            return;
+        }
+        self.master.next_round = self.now + self.allocation_interval.unwrap_or_default();
+
         let frameworks = self.master.frameworks.iter();
         let mut seeking: Vec<_> = frameworks
             .filter(|(_, one)| one.stream.is_some() && !one.is_suppressed)
@@ -50,15 +55,17 @@ impl World {
     }
 
     fn offer(&mut self, framework_id: &str, agent: usize) -> Option<Offer> {
-        // Offers arrive in any order and grouping.
-        if !self.is_connected(agent) || self.is_drained(agent) || self.one_in(2) {
+        // Without rounds, offers arrive in any order and grouping.
+        let is_whole = self.allocation_interval.is_some();
+        if !self.is_connected(agent) || self.is_drained(agent) || !is_whole && self.one_in(2) {
             return None;
         }
         let framework = &self.master.frameworks[framework_id];
         let role = framework.info.name;
         let used = self.used_slots(role, agent);
         let is_filtered = |filter: Filter| self.now < filter.until && used >= filter.used;
-        let is_same = |offer: &Outstanding| offer.agent == agent && offer.role == role;
+        let is_same =
+            |offer: &Outstanding| offer.agent == agent && (is_whole || offer.role == role);
         if framework.filters[agent].is_some_and(is_filtered)
             || self.master.offers.iter().any(is_same)
         {
@@ -139,6 +146,7 @@ impl World {
         framework.is_suppressed = is_suppressed;
         if !is_suppressed {
             framework.filters = [None; AGENTS];
+            self.master.next_round = self.now;
         }
     }
 

@@ -142,6 +142,7 @@ impl Replica {
 impl World {
     /// An agent forgets a task, and with the last one its framework, at the last acknowledgement.
     pub(super) fn advance_replicas(&mut self) {
+        self.stopping.retain(|(_, until)| self.now < *until);
         let mut replicas = std::mem::take(&mut self.replicas);
         replicas.retain(|replica| replica.is_alive() || !replica.unacknowledged.is_empty());
         for replica in &mut replicas {

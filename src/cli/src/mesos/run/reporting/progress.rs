@@ -21,11 +21,10 @@ use crate::mesos::cluster::launch_phase;
 use crate::mesos::files::Route;
 use crate::mesos::model;
 use crate::mesos::run::refresh_leader;
+use service_core::runner::QUIET_PERIOD;
 use service_core::scheduler::{Task, Wait};
 use service_core::template::Template;
 
-/// Shorter waits are not reported.
-pub const QUIET_PERIOD: Duration = Duration::from_secs(3);
 const LAUNCH_INTERVAL: Duration = Duration::from_secs(2);
 const LONGEST_LAUNCH_INTERVAL: Duration = Duration::from_secs(10);
 const OFFER_INTERVAL: Duration = Duration::from_secs(30);

@@ -15,9 +15,10 @@ use crate::mesos::files::executor_log::Filter;
 use crate::mesos::files::sandbox;
 use crate::mesos::files::{Cursor, INTERVAL, Route};
 use crate::mesos::output::{note, print};
+use crate::mesos::run::host::Host;
 use crate::mesos::run::refresh_leader;
-use crate::mesos::run::session::Session;
 use crate::mesos::{Failure, Kind, asynchronously, model};
+use service_core::runner::Session;
 use service_core::scheduler::Task;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -46,12 +47,12 @@ impl Streams {
     }
 
     /// Only the first call has an effect.
-    pub fn start(&mut self, session: &Session, task: &Task) {
+    pub fn start(&mut self, session: &Session<Host>, task: &Task) {
         if std::mem::replace(&mut self.has_started, true) {
             return;
         }
         let source = Source {
-            cluster: session.cluster.clone(),
+            cluster: session.subscription.cluster.clone(),
             task: model::Task {
                 id: task.id.clone(),
                 framework_id: session.framework_id.clone(),

@@ -2,53 +2,45 @@
 
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
-
-use service_core::group::rules::{self, Record, State};
-use service_core::startup::Origin;
-use service_core::template::Template;
-use tokio::time::sleep;
+use std::time::Duration;
 
 use super::records::Records;
-use crate::mesos::Failure;
-use crate::mesos::run::reporting::service_log::Log;
-use crate::mesos::run::service::{End, Service};
-use crate::mesos::run::session::Context;
-use crate::mesos::run::shared_cluster::SharedCluster;
-use service_core::Definition;
+use super::{End, Error, Host, Runner, Service, ServiceEvent};
+use crate::Definition;
+use crate::group::rules::{self, Record, State};
+use crate::startup::Origin;
+use crate::template::Template;
 
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LONGEST_RETRY: Duration = Duration::from_secs(30);
 
 /// What the services of one leader share.
-pub struct Group {
+pub struct Term<H: Host> {
     /// The value of [`outcomes::version::GROUP_LABEL`].
-    pub id: String,
-    pub cluster: Rc<SharedCluster>,
-    pub records: Rc<Records>,
+    pub group: String,
+    pub runner: Rc<Runner<H>>,
+    pub records: Rc<Records<H::Candidacy>>,
 }
 
-pub struct Member {
-    group: Rc<Group>,
+pub struct Member<H: Host> {
+    pub term: Rc<Term<H>>,
     template: Arc<Template>,
     history: Vec<Arc<Template>>,
     hash: String,
-    log: Log,
 }
 
-impl Member {
-    pub(super) fn new(
-        group: Rc<Group>,
-        definition: &Definition,
-        history: Vec<Arc<Template>>,
-    ) -> Self {
+impl<H: Host> Member<H> {
+    pub fn new(term: Rc<Term<H>>, definition: &Definition, history: Vec<Arc<Template>>) -> Self {
         Self {
-            group,
+            term,
             hash: definition.hash(),
-            log: Log::of_file_service(&definition.name),
             template: Template::new(definition).into(),
             history,
         }
+    }
+
+    fn name(&self) -> &str {
+        &self.template.definition.name
     }
 
     pub fn history(&self) -> Vec<Arc<Template>> {
@@ -56,67 +48,65 @@ impl Member {
     }
 
     pub fn record(&self) -> Option<Record> {
-        self.group.records.get(&self.template.definition.name)
+        self.term.records.get(self.name())
     }
 
     /// Returns when only a reload can make the service run.
-    pub(super) async fn run(self) {
+    pub async fn run(self) {
+        let host = &self.term.runner.host;
         let mut pause = FIRST_RETRY;
         let mut reported = String::new();
         loop {
             if let Some(hold) = rules::hold(self.record().as_ref(), &self.hash) {
-                return self.log.line(&hold.to_string());
+                return host.note(self.name(), ServiceEvent::Held(hold));
             }
 
-            let started = Instant::now();
+            let started = host.now();
             let Err(failure) = self.attempt().await else {
                 continue;
             };
-            if started.elapsed() > LONGEST_RETRY {
+            if host.now() - started > LONGEST_RETRY {
                 pause = FIRST_RETRY;
                 reported.clear();
             }
             if failure.to_string() != reported {
                 reported = failure.to_string();
-                self.log.line(&reported);
+                host.note(self.name(), ServiceEvent::AttemptFailed(&failure));
             }
 
-            sleep(pause).await;
+            host.sleep(pause).await;
             pause = (pause * 2).min(LONGEST_RETRY);
         }
     }
 
-    async fn attempt(&self) -> Result<(), Failure> {
-        let context = Context {
-            cluster: self.group.cluster.clone(),
-            log: self.log.clone(),
-            leadership: self.group.records.leadership.clone(),
-        };
-        let origin = Origin::Group(self.group.id.clone());
-        let mut service = Service::new(context, self.template.clone(), origin, Some(self));
+    async fn attempt(&self) -> Result<(), H::Failure> {
+        let (term, template) = (&self.term, self.template.clone());
+        let origin = Origin::Group(term.group.clone());
+        let mut service = Service::new(term.runner.clone(), template, origin);
+        service.member = Some(self);
 
         match service.supervise().await? {
             End::NameLost => Ok(()),
             End::TornDown => self.set_state(State::Ended).await,
             // Whichever of the two processes does not lead will stop.
-            End::Displaced(other) if other.group() == Some(&self.group.id) => Err(Failure::new(
-                format!("This group's process on {} has it", other.hostname),
-            )),
+            End::Displaced(other) if other.group() == Some(&term.group) => {
+                Err(Error::HeldByPeer(other.hostname).into())
+            }
             End::Displaced(_) => self.set_state(State::Released).await,
         }
     }
 
     /// Must succeed before the framework launches a task.
-    pub async fn store_id(&self, id: &str) -> Result<(), Failure> {
+    pub async fn store_id(&self, id: &str) -> Result<(), H::Failure> {
         self.store(Some(id.to_owned()), State::Running).await
     }
 
-    async fn set_state(&self, state: State) -> Result<(), Failure> {
+    async fn set_state(&self, state: State) -> Result<(), H::Failure> {
         let id = self.record().and_then(|record| record.framework_id);
         self.store(id, state).await
     }
 
-    async fn store(&self, framework_id: Option<String>, state: State) -> Result<(), Failure> {
+    async fn store(&self, framework_id: Option<String>, state: State) -> Result<(), H::Failure> {
         let record = Record {
             framework_id,
             definition: self.hash.clone(),
@@ -125,9 +115,11 @@ impl Member {
         if self.record().as_ref() == Some(&record) {
             return Ok(());
         }
-        self.group
-            .records
-            .set(&self.template.definition.name, record)
-            .await
+        let event = ServiceEvent::Storing {
+            record: &record,
+            applied: None,
+        };
+        self.term.runner.host.note(self.name(), event);
+        Ok(self.term.records.set(self.name(), record).await?)
     }
 }

@@ -4,24 +4,17 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use tokio::task::JoinSet;
-use tokio::time::timeout;
-
-use super::RELOAD_TIMEOUT;
-use super::member::{Group, Member};
+use super::group::RELOAD_TIMEOUT;
+use super::member::{Member, Term};
+use super::races::within;
 use super::records::Records;
-use crate::mesos::output::counted;
-use crate::mesos::run::reporting::service_log::Log;
-use crate::mesos::run::shared_cluster::SharedCluster;
-use crate::mesos::{Failure, Kind};
-use service_core::Definition;
-use service_core::definition::Definitions;
-use service_core::group::history::History;
-use service_core::group::plan::Reload;
-use service_core::group::rules;
-use service_core::lists::Lists;
-
-const UNDEFINED: &str = "It is not in the files. Any replicas keep running, but are not replaced";
+use super::{Error, Host, Reloaded, Runner, ServiceEvent};
+use crate::Definition;
+use crate::definition::Definitions;
+use crate::group::history::History;
+use crate::group::plan::Reload;
+use crate::group::rules;
+use crate::lists::Lists;
 
 /// What a process has read from its files. It outlasts a term as the leader.
 #[derive(Default)]
@@ -46,29 +39,32 @@ impl Files {
     }
 }
 
-pub struct Supervisor {
-    group: Rc<Group>,
-    /// Each set has one task, which ends when the set is dropped.
-    members: BTreeMap<String, JoinSet<()>>,
+pub struct Supervisor<H: Host> {
+    term: Rc<Term<H>>,
+    members: BTreeMap<String, H::Task>,
 }
 
-impl Supervisor {
-    pub fn new(cluster: Rc<SharedCluster>, id: String, records: Rc<Records>) -> Self {
+impl<H: Host> Supervisor<H> {
+    pub fn new(runner: Rc<Runner<H>>, group: String, records: Rc<Records<H::Candidacy>>) -> Self {
         Self {
-            group: Rc::new(Group {
-                id,
-                cluster,
+            term: Rc::new(Term {
+                group,
+                runner,
                 records,
             }),
             members: BTreeMap::new(),
         }
     }
 
+    fn host(&self) -> &H {
+        &self.term.runner.host
+    }
+
     /// Applies nothing: each service runs only if its record allows that.
     pub fn start(&mut self, files: &Files) {
-        for name in self.group.records.names() {
+        for name in self.term.records.names() {
             if !files.current.contains_key(&name) {
-                Log::of_file_service(&name).line(UNDEFINED);
+                self.host().note(&name, ServiceEvent::Undefined);
             }
         }
         for name in files.current.keys() {
@@ -80,44 +76,38 @@ impl Supervisor {
         let Some(definition) = files.current.get(name) else {
             return;
         };
-        let mut task = JoinSet::new();
-        task.spawn_local(Member::new(self.group.clone(), definition, files.history.of(name)).run());
+        let member = Member::new(self.term.clone(), definition, files.history.of(name));
+        let task = self.host().spawn(member.run());
         self.members.insert(name.to_owned(), task);
     }
 
     /// Makes each definition of `read` the current one, except those that are refused.
-    pub async fn reload(
-        &mut self,
-        read: Definitions,
-        files: &mut Files,
-    ) -> Result<String, Failure> {
-        let lists = timeout(RELOAD_TIMEOUT, self.group.cluster.lists(read.keys())).await;
-        let lists = lists.unwrap_or_else(|_| Err(Kind::Unreachable.because("No master responds")));
-        let lists = lists.map_err(|failure| failure.and("Nothing was applied"))?;
+    pub async fn reload(&mut self, read: Definitions, files: &mut Files) -> Reloaded<H::Failure> {
+        let listing = self.term.runner.lists(read.keys());
+        let lists = match within(self.host(), RELOAD_TIMEOUT, listing).await {
+            Some(Ok(lists)) => lists,
+            Some(Err(failure)) => return Reloaded::NothingApplied(failure),
+            None => return Reloaded::NothingApplied(Error::MasterIsSilent.into()),
+        };
         files.history.add(&read);
 
         // A refused service keeps its scheduler, so that a bad change leaves no replica unattended.
-        let mut refusals = Vec::new();
+        let mut refused = Vec::new();
         for (name, definition) in &read {
             let result = self.apply(definition, &lists, files).await;
-            refusals.extend(result.err().map(|cause| format!("{name}: {cause}")));
+            refused.extend(result.err().map(|error| (name.clone(), error.into())));
         }
 
         let mut known: BTreeSet<_> = files.current.keys().cloned().collect();
-        known.extend(self.group.records.names());
+        known.extend(self.term.records.names());
         for name in known.iter().filter(|name| !read.contains_key(*name)) {
-            self.forget(name, &mut files.current).await?;
+            if let Err(error) = self.forget(name, &mut files.current).await {
+                return Reloaded::Incomplete(error.into());
+            }
         }
 
-        let applied = counted(read.len() - refusals.len(), "definition");
-        if refusals.is_empty() {
-            return Ok(format!("Applied {applied}"));
-        }
-        Err(Failure::new(format!(
-            "Applied {applied}, and refused {}:\n{}",
-            refusals.len(),
-            refusals.join("\n")
-        )))
+        let count = read.len() - refused.len();
+        Reloaded::Applied { count, refused }
     }
 
     async fn apply(
@@ -125,23 +115,28 @@ impl Supervisor {
         definition: &Definition,
         lists: &Lists,
         files: &mut Files,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), Error> {
         let name = &definition.name;
-        let earlier = self.group.records.get(name);
+        let earlier = self.term.records.get(name);
         let reload = Reload {
-            group: &self.group.id,
-            principal: &self.group.cluster.principal(),
+            group: &self.term.group,
+            principal: &self.host().principal(),
             record: earlier.as_ref(),
             current: files.current.get(name),
         };
         let applied = reload.apply(definition, lists);
-        let Some(record) = applied.map_err(|refusal| Failure::new(refusal.to_string()))? else {
+        let Some(record) = applied.map_err(Error::ReloadRefused)? else {
             return Ok(());
         };
 
         // The old scheduler stops first, or it could overwrite the new record.
         self.members.remove(name);
-        let result = self.group.records.set(name, record).await;
+        let event = ServiceEvent::Storing {
+            record: &record,
+            applied: Some(definition),
+        };
+        self.host().note(name, event);
+        let result = self.term.records.set(name, record).await;
         if result.is_ok() {
             files.current.insert(name.clone(), definition.clone());
         }
@@ -149,14 +144,14 @@ impl Supervisor {
         result
     }
 
-    async fn forget(&mut self, name: &str, current: &mut Definitions) -> Result<(), Failure> {
+    async fn forget(&mut self, name: &str, current: &mut Definitions) -> Result<(), Error> {
         self.members.remove(name);
         current.remove(name);
 
-        let record = self.group.records.get(name);
+        let record = self.term.records.get(name);
         if record.is_some_and(|record| record.state == rules::State::Running) {
-            Log::of_file_service(name).line(UNDEFINED);
+            self.host().note(name, ServiceEvent::Undefined);
         }
-        self.group.records.remove(name).await
+        self.term.records.remove(name).await
     }
 }

@@ -13,7 +13,7 @@
 //! ```
 //!
 //! After a boot, agents register one after the other, and no replica moves later. A launch that
-//! puts all replicas of a service on one agent therefore pauses the relay until every service has
+//! puts all replicas of a service on one agent therefore hurries nobody until every service has
 //! listed the agents again. Otherwise they would all do the same before they noticed a new agent.
 //!
 //! A process sends at most one extra REVIVE for each launch, and one for each REVIVE of a scheduler.
@@ -72,12 +72,12 @@ impl Call {
 
 /// One for each process.
 #[derive(Default)]
-pub struct Relay {
+pub struct Leftovers {
     has_rest: bool,
     paused_until: Duration,
 }
 
-impl Relay {
+impl Leftovers {
     /// Records a call of the service with this `interest`, after the master has responded.
     pub fn record(&mut self, now: Duration, interest: &mut Interest, call: Call) {
         match (call, *interest) {
@@ -111,48 +111,48 @@ impl Relay {
 mod tests {
     use super::*;
 
-    fn service(relay: &mut Relay, calls: &[Call]) -> Interest {
+    fn service(leftovers: &mut Leftovers, calls: &[Call]) -> Interest {
         let mut interest = Interest::default();
         for call in calls {
-            relay.record(Duration::ZERO, &mut interest, *call);
+            leftovers.record(Duration::ZERO, &mut interest, *call);
         }
         interest
     }
 
     #[test]
-    fn a_launch_without_redundancy_pauses_the_relay() {
-        let mut relay = Relay::default();
+    fn a_launch_without_redundancy_hurries_nobody_for_a_while() {
+        let mut leftovers = Leftovers::default();
         let calls = [Call::Revive, Call::Launch, Call::LaunchWithoutRedundancy];
-        let waiting = service(&mut relay, &calls);
+        let waiting = service(&mut leftovers, &calls);
 
         let asks = [LIST_INTERVAL / 2, LIST_INTERVAL].map(|now| {
-            relay.record(now, &mut Interest::Asking, Call::Launch);
-            relay.take_rest(waiting)
+            leftovers.record(now, &mut Interest::Asking, Call::Launch);
+            leftovers.take_rest(waiting)
         });
         assert_eq!(asks, [false, true]);
     }
 
     #[test]
     fn one_waiting_service_asks_for_the_rest_of_all_launches() {
-        let mut relay = Relay::default();
-        let waiting = service(&mut relay, &[Call::Revive]);
-        assert!(!relay.take_rest(waiting));
+        let mut leftovers = Leftovers::default();
+        let waiting = service(&mut leftovers, &[Call::Revive]);
+        assert!(!leftovers.take_rest(waiting));
 
         let launches = [Call::Revive, Call::Launch, Call::Launch, Call::Suppress];
-        let complete = service(&mut relay, &launches);
-        let asks = [complete, waiting, waiting].map(|one| relay.take_rest(one));
+        let complete = service(&mut leftovers, &launches);
+        let asks = [complete, waiting, waiting].map(|one| leftovers.take_rest(one));
         assert_eq!(asks, [false, true, false]);
     }
 
     #[test]
     fn a_service_that_fits_nowhere_keeps_its_filters_and_causes_one_round() {
-        let mut relay = Relay::default();
-        let waiting = service(&mut relay, &[Call::Revive]);
-        let mut unfit = service(&mut relay, &[Call::Revive, Call::Decline]);
-        assert!(!relay.take_rest(unfit));
-        assert!(relay.take_rest(waiting));
+        let mut leftovers = Leftovers::default();
+        let waiting = service(&mut leftovers, &[Call::Revive]);
+        let mut unfit = service(&mut leftovers, &[Call::Revive, Call::Decline]);
+        assert!(!leftovers.take_rest(unfit));
+        assert!(leftovers.take_rest(waiting));
 
-        relay.record(Duration::ZERO, &mut unfit, Call::Decline);
-        assert!(!relay.take_rest(waiting));
+        leftovers.record(Duration::ZERO, &mut unfit, Call::Decline);
+        assert!(!leftovers.take_rest(waiting));
     }
 }
