@@ -137,6 +137,19 @@ def test_a_damaged_archive_fails_its_task(site, name):
     assert DAMAGES[name][2] in site.refusal(container(name))
 
 
+def test_a_blob_that_differs_from_its_name_fails_its_task(site, archives):
+    files = build("blobs", "blobs/sha256/{hex}", "blobs/sha256/{hex}", LAYOUTS["xz"][2])
+    (entry,) = json.loads(files["manifest.json"])
+    changes = {
+        "blob-config": {entry["Config"]: files[entry["Config"]].replace(b"=config", b"=other")},
+        "blob-layer": {entry["Layers"][1]: lzma.compress(layer({"file": b"other\n"}))},
+    }
+    for name, change in changes.items():
+        manifest = json.dumps([entry | {"RepoTags": [f"{name}:latest"]}]).encode()
+        (archives / f"{name}.tar").write_bytes(layer(files | change | {"manifest.json": manifest}))
+        assert "another digest" in site.refusal(container(name))
+
+
 def test_a_file_that_is_named_after_a_stored_layer_keeps_its_own_content(site, archives):
     assert site.run(COMMAND, container("nix")) == "nix config\n"
     stored = hex_of(layers_of("nix")[1])

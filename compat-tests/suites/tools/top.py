@@ -90,6 +90,18 @@ def test_ended_children_and_the_tasks_of_a_pod_count(start_cluster, tmp_path, wi
     expect(lambda: rows(window, "usage", [0, 2, 4]), expected)
     eventually(lambda: re.fullmatch(r"[01]\.\d\d", rows(window, "usage", [1])[0][0]), 60)
 
+    def pod_seconds():
+        entries = http.get_json(cluster.agent_address, "/monitor/statistics")
+        (figures,) = (one["statistics"] for one in entries if one["executor_id"] != "parent")
+        return figures["cpus_user_time_secs"] + figures["cpus_system_time_secs"]
+
+    # The pod's other group keeps its executor running.
+    launch_pod(batch, last="exec sleep 600")
+    before = pod_seconds()
+    batch.scheduler.kill("worker")
+    batch.wait(["worker", "cache"])
+    assert pod_seconds() >= before
+
 
 def report(agent, framework, **executors):
     """Makes a simulated agent report (busy CPUs, megabytes, more keys) for each executor. Its clock
@@ -201,6 +213,22 @@ def test_an_unreachable_agent_is_read_if_the_master_forwards(start_cluster, tmp_
 
     assert (mesos.json("top")[0]["cpus"]["used"] is not None) == forwards
     assert ("MB/" in mesos("ps")) == forwards
+
+
+@pytest.mark.long
+@pytest.mark.open_cluster("it needs agents without TLS")
+def test_the_rest_are_not_waited_for_if_no_agent_can_be_reached(
+    own_master, agents, schedulers, tmp_path
+):
+    master = own_master()
+    web = dev(schedulers, of=master, name="shop").subscribe()
+    for number in range(140):
+        node(agents, master, web, f"node{number}", {f"web-{number}": 0})
+    mesos = Mesos(tmp_path, master.address)
+    mesos.settings.write_text(mesos.settings.read_text() + "[agent]\nssl = true\n")
+
+    with mesos.running("ps") as (_, wait_for):
+        wait_for("not asked, because 64 other agents did not answer")
 
 
 @ours

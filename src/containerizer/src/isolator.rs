@@ -107,11 +107,16 @@ impl Processes {
         processes
     }
 
-    /// What a top-level container uses. The agent starts nested containers, such as the tasks of a
-    /// pod, so they are no descendants of `pid`.
-    pub fn usage(&self, id: &ContainerId, pid: i32) -> Option<process::Usage> {
-        let all = self.all.get_or_init(|| process::all().unwrap_or_default());
-        process::usage(all, pid, self.nested.get(&id.value).map_or(&[], Vec::as_slice))
+    /// What each container in a top-level one uses, by its first process. The agent starts those,
+    /// such as the tasks of a pod, so they are no descendants of the executor.
+    pub fn usage_of_nested(&self, id: &ContainerId) -> impl Iterator<Item = (i32, process::Usage)> {
+        let nested = self.nested.get(&id.value).into_iter().flatten();
+        nested.filter_map(|pid| Some((*pid, self.usage_of_tree(*pid)?)))
+    }
+
+    /// What `pid` and its descendants use.
+    pub fn usage_of_tree(&self, pid: i32) -> Option<process::Usage> {
+        process::usage(self.all.get_or_init(|| process::all().unwrap_or_default()), pid)
     }
 }
 
@@ -393,7 +398,7 @@ mod tests {
         let alone = paths::container(&runtime_dir, "alone");
         std::fs::create_dir_all(&alone).unwrap();
         std::fs::write(alone.join(paths::STANDALONE), "").unwrap();
-        let isolators = Isolators::new(vec![Box::new(Cpu), Box::new(EnvironmentSecret)], runtime_dir.clone());
+        let isolators = Isolators::new(vec![Box::new(Cpu::default()), Box::new(EnvironmentSecret)], runtime_dir.clone());
         let names = |id: &str| isolators.of(&ContainerId::parse(id)).map(|isolator| isolator.name()).collect::<Vec<_>>();
         assert_eq!(names("executor"), ["posix/cpu", "environment_secret"]);
         assert_eq!(names("executor.inner"), ["environment_secret"]);

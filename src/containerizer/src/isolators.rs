@@ -100,7 +100,7 @@ pub(crate) const TABLE: &[Row] = &[
             created(disk_xfs::DiskXfs::new(&c.config.work_dir, c.config.xfs.as_ref().ok_or("It has no settings")?)?)
         })
     },
-    Row { old_names: &["process"], ..Row::new("posix/cpu", |_| created(posix::Cpu)) },
+    Row { old_names: &["process"], ..Row::new("posix/cpu", |_| created(posix::Cpu::default())) },
     Row { old_names: &["process"], ..Row::new("posix/mem", |_| created(posix::Mem)) },
     Row {
         requires: &[(FILESYSTEM_LINUX, "'filesystem/linux' must be enabled to create the volume image isolator")],

@@ -54,7 +54,7 @@ impl Containerizer {
         })
     }
 
-    /// Checks are left out, because the end of each would lower its pod's CPU time.
+    /// Checks are left out, because `posix/cpu` would remember each of them.
     fn processes(&self) -> Processes {
         self.driver.read(|table| {
             let entries = table

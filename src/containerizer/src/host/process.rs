@@ -58,13 +58,13 @@ impl Leader {
 }
 
 /// The descendants of `root`, itself included if it is there.
-fn descendants(all: &BTreeMap<i32, Stat>, roots: &[i32]) -> BTreeSet<i32> {
+fn descendants(all: &BTreeMap<i32, Stat>, root: i32) -> BTreeSet<i32> {
     let mut children: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for stat in all.values() {
         children.entry(stat.parent).or_default().push(stat.pid);
     }
     let mut found = BTreeSet::new();
-    let mut queue = roots.to_vec();
+    let mut queue = vec![root];
     while let Some(pid) = queue.pop() {
         if all.contains_key(&pid) && found.insert(pid) {
             queue.extend(children.get(&pid).into_iter().flatten());
@@ -153,10 +153,10 @@ pub struct Usage {
     pub rss_bytes: u64,
 }
 
-/// Sums up what `root`, `others` and their descendants use, if `all` has `root`.
-pub fn usage(all: &BTreeMap<i32, Stat>, root: i32, others: &[i32]) -> Option<Usage> {
+/// Sums up what `root` and its descendants use, if `all` has it.
+pub fn usage(all: &BTreeMap<i32, Stat>, root: i32) -> Option<Usage> {
     all.get(&root)?;
-    let found = descendants(all, &[&[root], others].concat());
+    let found = descendants(all, root);
     let stats = || found.iter().filter_map(|pid| all.get(pid));
     let (ticks, page) = (ticks_per_second() as f64, page_size());
     Some(Usage {
@@ -199,7 +199,7 @@ mod tests {
         let mut child = shell(&format!("setsid sleep 977.{own} & sleep 976.{own} & wait"));
         let pid = child.id() as i32;
         wait_for(|| running(&format!("sleep 977.{own}")) && running(&format!("sleep 976.{own}")));
-        let usage = usage(&all().unwrap(), pid, &[]).unwrap();
+        let usage = usage(&all().unwrap(), pid).unwrap();
         assert!(usage.rss_bytes > 0);
         kill_all(pid, Duration::from_secs(10)).unwrap();
         assert!(!running(&format!("sleep 977.{own}")) && !running(&format!("sleep 976.{own}")));

@@ -72,7 +72,10 @@ impl Usage {
     /// Asks each agent once. One that `earlier` reached only through the master is asked there.
     pub async fn read(cluster: &Cluster, agents: &[&Agent], earlier: &Usage) -> Usage {
         let (mut waiting, mut asked, mut usage) = (agents.iter(), JoinSet::new(), Self::default());
+        let mut has_reached_one = false;
         loop {
+            // Behind a firewall, each batch of agents would cost another timeout.
+            let is_cut_off = !has_reached_one && usage.0.len() >= PARALLEL;
             for agent in waiting.by_ref().take(PARALLEL - asked.len()) {
                 let request = Request {
                     id: agent.id.clone(),
@@ -81,12 +84,17 @@ impl Usage {
                     is_forwarded: earlier
                         .report(&agent.id)
                         .is_some_and(|one| one.is_forwarded),
+                    is_cut_off,
                 };
                 asked.spawn(async move { (request.id.clone(), request.send().await) });
             }
             let Some(response) = asked.join_next().await else {
                 return usage;
             };
+            has_reached_one |= response.as_ref().is_ok_and(|(_, result)| match result {
+                Ok(report) => !report.is_forwarded,
+                Err(failure) => failure.kind != Kind::Unreachable,
+            });
             usage.0.extend(response.ok());
         }
     }
@@ -113,12 +121,21 @@ struct Request {
     master: Server,
     /// Saves the wait for a connection that a firewall drops.
     is_forwarded: bool,
+    /// Whether many agents have been asked, and none could be reached.
+    is_cut_off: bool,
 }
 
 impl Request {
     async fn send(self) -> Result<Report, Failure> {
         if self.is_forwarded {
             return self.through_master().await;
+        }
+        if self.is_cut_off {
+            let why = format!("not asked, because {PARALLEL} other agents did not answer");
+            return self
+                .through_master()
+                .await
+                .or(Err(Kind::Unreachable.because(why)));
         }
         let path = format!("/{}{ENDPOINT}", self.agent.process);
         match self.get(&self.agent, &path, false).await {

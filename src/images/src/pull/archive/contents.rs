@@ -209,6 +209,9 @@ impl Contents<'_> {
         };
 
         let config_path = path_in_manifest(field(image, "Config"))?;
+        if let Some(digest) = super::identity::blob_digest(config_path) {
+            digest::verify(&self.find(config_path)?, &digest)?;
+        }
         let config = self.json(config_path)?;
         let diff_ids = member(&config, "rootfs").map_or(&[][..], |root| items(root, "diff_ids"));
         let paths = list(image, "Layers");

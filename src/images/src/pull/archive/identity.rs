@@ -42,8 +42,12 @@ impl SavedLayer {
         // As for `docker load`, the configuration overrides a name that only resembles a digest.
         let (expected, actual) = match (&self.diff_id, named) {
             (Some(diff_id), _) => match self.uncompressed_digest(file, diff_id)? {
-                Some(actual) if actual != *diff_id => (diff_id.clone(), actual),
-                _ => return Ok(found),
+                Some(actual) if actual == *diff_id => return Ok(found),
+                Some(actual) => (diff_id.clone(), actual),
+                None => match blob_digest(&self.path) {
+                    Some(named) => (named, found),
+                    None => return Ok(found),
+                },
             },
             (None, Some(named)) => (named, found),
             (None, None) => return Ok(found),
@@ -88,6 +92,11 @@ impl SavedLayer {
             stout::strerror(error)
         )
     }
+}
+
+/// The digest of a file in `blobs`, where the name is no mere suggestion.
+pub fn blob_digest(path: &str) -> Option<String> {
+    named_digest(path).filter(|_| path.starts_with("blobs/"))
 }
 
 /// The digest that a file's name suggests, as in `blobs/sha256/HEX` or `HEX.tar.gz`.
