@@ -37,8 +37,6 @@
 mod backoff;
 pub mod capacity;
 pub mod definition;
-#[cfg(test)]
-mod drain_tests;
 pub mod group;
 pub mod leftovers;
 pub mod lists;

@@ -33,6 +33,10 @@ pub enum Update {
 }
 
 impl Scheduler {
+    pub fn update_state(&self) -> Update {
+        self.update
+    }
+
     pub fn is_old(&self, id: &str) -> bool {
         self.version_of(id) != self.template.version
     }

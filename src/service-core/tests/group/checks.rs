@@ -11,7 +11,7 @@ mod kills;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use proto::mesos::v1::TaskInfo;
+use proto::mesos::v1::Resource;
 use service_core::Definition;
 use service_core::definition::Definitions;
 use service_core::group::rules::{Record, State};
@@ -20,7 +20,7 @@ use service_core::placement::LIST_INTERVAL;
 
 pub use self::kills::Witness;
 use crate::cluster::{Replica, Standing};
-use crate::files::{DB, Table};
+use crate::files::{DB, Table, hostname};
 use crate::world::{Path, TERMINAL, World};
 
 /// The true history of one service.
@@ -114,8 +114,9 @@ impl World {
     }
 
     pub fn note_failure(&mut self, replica: &Replica) {
-        let failed = &mut self.facts_of(replica.framework.name).failed_versions;
-        failed.insert(replica.version().to_owned());
+        if let Some(facts) = self.facts.get_mut(&*replica.framework.name) {
+            facts.failed_versions.insert(replica.version().to_owned());
+        }
     }
 
     /// `term` is that of the master that answered the first request of the reading.
@@ -226,33 +227,62 @@ impl World {
     }
 
     /// `replica` is about to start.
-    pub fn check_launch(&mut self, replica: &Replica, task: &TaskInfo, table: Table) {
-        let (name, id) = (replica.framework.name, &replica.framework.id);
-        if self.replicas.iter().any(|other| other.id == replica.id) {
+    pub fn check_launch(&mut self, replica: &Replica, definition: &Definition) {
+        let (name, id) = (&*replica.framework.name, &replica.framework.id);
+        if !self.launched.insert(replica.id.clone()) {
             self.fail(format!("{name} reuses a task ID"));
         }
+        if definition.is_pinned() {
+            self.check_volume(replica, definition);
+        }
+        if !self.facts.contains_key(name) {
+            return;
+        }
+
         let is_rival = |other: &Replica| other.is_alive() && other.framework.id != *id;
         if self.replicas_of(name).any(is_rival) {
             self.fail(format!("{name} has replicas in two frameworks"));
         }
         self.facts_of(name).framework_id = Some(id.clone());
         if name == DB {
-            self.check_volume(replica, task, table);
+            self.check_data(Table::of(definition));
         }
     }
 
-    fn check_volume(&mut self, replica: &Replica, task: &TaskInfo, table: Table) {
-        let has_volume = task.resources.iter().any(|one| one.disk.is_some());
-        if !has_volume || !table.hosts().contains(&replica.agent) {
-            self.fail("db starts without its volume".to_owned());
-        }
-        let is_writer = |other: &Replica| other.is_alive() && other.agent == replica.agent;
-        let is_stopping =
-            |(other, _): &(Replica, _)| other.framework.name == DB && is_writer(other);
-        if self.replicas_of(DB).any(is_writer) || self.stopping.iter().any(is_stopping) {
-            self.fail("a volume has two replicas".to_owned());
+    fn check_volume(&mut self, replica: &Replica, definition: &Definition) {
+        let is_usable = |volume: &Resource| {
+            let path = &volume
+                .disk
+                .as_ref()
+                .unwrap()
+                .volume
+                .as_ref()
+                .unwrap()
+                .container_path;
+            volume.reservations[0].role() == definition.role && !path.contains('/')
+        };
+        let mut volumes = replica
+            .task
+            .resources
+            .iter()
+            .filter(|one| one.disk.is_some());
+        if replica.volume() != definition.persistence_ids().next()
+            || !volumes.all(is_usable)
+            || !definition.hosts().contains(&*hostname(replica.agent))
+        {
+            self.fail(format!("{} starts without its volume", definition.name));
         }
 
+        let is_writer = |other: &Replica| {
+            other.is_alive() && other.agent == replica.agent && other.volume() == replica.volume()
+        };
+        let stopping = self.stopping.iter().map(|(replica, _)| replica);
+        if self.replicas.iter().chain(stopping).any(is_writer) {
+            self.fail("a volume has two replicas".to_owned());
+        }
+    }
+
+    fn check_data(&mut self, table: Table) {
         let data = &mut self.facts_of(DB).data_hosts;
         let has_moved = !data.is_empty() && !table.hosts().any(|host| data.contains(&host));
         data.extend(table.hosts());

@@ -16,12 +16,14 @@ mod replicas;
 
 pub use self::agents::{Agent, Standing};
 pub use self::master::{Event, Info, Master, Stream};
+pub use self::offers::{Allocation, scalar, unreserved};
 pub use self::replicas::Replica;
 use crate::world::World;
 
-pub const AGENTS: usize = 4;
-/// In megabytes: the default of `mem`.
-const REPLICA_MEMORY: f64 = 128.0;
+/// Of each agent. Only memory is scarce.
+const CPUS: f64 = 100.0;
+/// One slot, in megabytes: the default of `mem`.
+pub const REPLICA_MEMORY: f64 = 128.0;
 
 /// An agent's ID is its index.
 fn index_of(agent_id: &str) -> usize {
@@ -31,7 +33,7 @@ fn index_of(agent_id: &str) -> usize {
 impl World {
     pub fn advance_cluster(&mut self) {
         self.notice_closed_streams();
-        for agent in 0..AGENTS {
+        for agent in 0..self.agents.len() {
             self.advance_agent(agent);
         }
         self.advance_replicas();

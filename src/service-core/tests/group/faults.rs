@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use proto::mesos::v1::TaskState;
 
-use crate::cluster::AGENTS;
-use crate::files::{DB, Table, WEB};
+use crate::files::{AGENTS, DB, Table, WEB};
 use crate::simulation::Simulation;
 use crate::world::{TERMINAL, World};
 

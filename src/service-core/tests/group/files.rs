@@ -1,18 +1,23 @@
 //! The operator's service files: `web` and `api` have no volume, and `db` has one on each of its hosts.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
 
 use service_core::Definition;
 use service_core::definition::{Definitions, file};
 
+/// The size of a group's cluster.
+pub const AGENTS: usize = 4;
 pub const WEB: &str = "web";
 pub const API: &str = "api";
 pub const DB: &str = "db";
 pub const VOLUME: &str = "data";
+/// Two programs that fail within seconds. Only the first may pass a check before that.
 pub const BROKEN: &str = "broken";
+pub const HOPELESS: &str = "hopeless";
 
-/// One table of a file.
+/// One table of a file. Each service has its own role.
 #[derive(Clone, Copy)]
 pub struct Table {
     pub name: &'static str,
@@ -30,11 +35,6 @@ pub struct Table {
     pub surge: usize,
 }
 
-/// Each service has its own role, and resources that are reserved for it.
-pub fn role_of(name: &str) -> &'static str {
-    [API, DB, WEB].into_iter().find(|one| *one == name).unwrap()
-}
-
 pub fn hostname(agent: usize) -> String {
     format!("node{agent}")
 }
@@ -42,7 +42,10 @@ pub fn hostname(agent: usize) -> String {
 impl Table {
     pub fn of(definition: &Definition) -> Self {
         Self {
-            name: role_of(&definition.name),
+            name: [API, DB, WEB]
+                .into_iter()
+                .find(|name| *name == definition.name)
+                .unwrap(),
             release: definition.command[1].parse().unwrap(),
             is_broken: definition.command[0] == BROKEN,
             replicas: definition.replicas().max(definition.hosts().len()),
@@ -103,4 +106,32 @@ pub fn parse(tables: &[Table]) -> Rc<Definitions> {
     let text: String = tables.iter().map(Table::toml).collect();
     let parsed = file::parse(&text).unwrap().into_iter();
     Rc::new(parsed.map(|(_, one)| (one.name.clone(), one)).collect())
+}
+
+/// A service with a health check, from long options and a program, without quotes.
+pub fn command_line(name: &str, replicas: Option<u16>, line: &str) -> Definition {
+    let (options, program) = line.split_once("-- ").unwrap();
+    let mut keys = BTreeMap::<_, Vec<_>>::new();
+    for option in options.split("--").skip(1) {
+        let mut words = option.split_whitespace();
+        keys.entry(words.next().unwrap()).or_default().extend(words);
+    }
+
+    let count = replicas.unwrap_or(1);
+    let mut text = format!(
+        "[{name}]\nuser = 'nobody'\nreplicas = {count}\nhealth-cmd = 'true'\ncommand = ['{program}']\n"
+    );
+    for (key, values) in keys {
+        text += &match values[..] {
+            [] => format!("{key} = true\n"),
+            [number] if number.parse::<u32>().is_ok() => format!("{key} = {number}\n"),
+            [word] => format!("{key} = '{word}'\n"),
+            _ => format!("{key} = {values:?}\n"),
+        };
+    }
+    let (_, definition) = file::parse(&text).unwrap().remove(0);
+    Definition {
+        replicas,
+        ..definition
+    }
 }

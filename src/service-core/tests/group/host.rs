@@ -5,6 +5,7 @@ mod candidacy;
 mod notes;
 mod process;
 mod subscription;
+mod team;
 
 use std::cell::{RefCell, RefMut};
 use std::fmt;
@@ -25,6 +26,7 @@ pub use self::candidacy::Candidacy;
 use self::notes::Notes;
 pub use self::process::Process;
 use self::subscription::Subscription;
+pub use self::team::Team;
 use crate::world::{Path, TERMINAL, TICK, World, seconds};
 
 type Job = RefCell<Option<std::pin::Pin<Box<dyn Future<Output = ()>>>>>;
@@ -77,7 +79,7 @@ impl Host {
 
     /// One message in `odds` is delayed, by up to 1.5 s.
     async fn transmit(&self, odds: usize) {
-        let is_delayed = self.world().has_faults && self.world().one_in(odds);
+        let is_delayed = self.world().has_delays && self.world().one_in(odds);
         if is_delayed {
             let ticks = self.world().pick(&[1, 1, 1, 2, 3]);
             self.sleep(TICK * ticks).await;
@@ -206,6 +208,7 @@ impl host::Host for Host {
     fn framework(&self, definition: &Definition) -> Result<FrameworkInfo, Failure> {
         Ok(FrameworkInfo {
             name: definition.name.clone(),
+            roles: vec![definition.role.clone()],
             ..FrameworkInfo::default()
         })
     }
@@ -216,7 +219,8 @@ impl host::Host for Host {
         leadership: Option<Arc<Leadership<Candidacy>>>,
     ) -> Result<Subscription, Failure> {
         // The operator only takes over a service that runs, and starts none beside the group.
-        if self.machine == TERMINAL && !self.notes.borrow().has_inherited {
+        let is_of_group = self.world().facts.contains_key(&*framework.name);
+        if self.machine == TERMINAL && is_of_group && !self.notes.borrow().has_inherited {
             return Err(Failure("No replica runs".to_owned()));
         }
         Ok(Subscription::new(self.clone(), framework, leadership))

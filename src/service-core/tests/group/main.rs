@@ -1,4 +1,6 @@
-//! A whole group of `mesos run --file` under seeded faults, on a virtual clock.
+//! Tests the runner in one model of a cluster, on a virtual clock. [`scenarios`] has the cases of
+//! one scheduler, and [`drain`] those of several during a drain. This file runs a whole group of
+//! `mesos run --file` under seeded faults.
 //!
 //! ```text
 //!  faults ─► files, signals ─► the real runner, in each process ─► host ─► cluster, zookeeper
@@ -11,10 +13,12 @@
 
 mod checks;
 mod cluster;
+mod drain;
 mod faults;
 mod files;
 mod host;
 mod recovery;
+mod scenarios;
 mod simulation;
 mod world;
 mod zookeeper;
@@ -31,6 +35,11 @@ fn setting(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |value| value.parse().unwrap())
 }
 
+fn seeds(default: u64) -> std::ops::Range<u64> {
+    let first = setting("RUN_FIRST_SEED", 0);
+    first..first + setting("RUN_SEEDS", default)
+}
+
 fn run(seed: u64, is_traced: bool) -> Outcome {
     let mut simulation = Simulation::new(seed, is_traced);
     let result = catch_unwind(AssertUnwindSafe(|| {
@@ -45,12 +54,12 @@ fn run(seed: u64, is_traced: bool) -> Outcome {
 
 #[test]
 fn a_group_harms_no_service_under_faults_and_converges_after_them() {
-    let first = setting("RUN_FIRST_SEED", 0);
-    let count = setting("RUN_SEEDS", DEFAULT_SEEDS);
+    let seeds = seeds(DEFAULT_SEEDS);
+    let (first, count) = (seeds.start, seeds.end - seeds.start);
     let mut seeds_with = BTreeMap::<Path, u64>::new();
     let mut failures = Vec::new();
 
-    for seed in first..first + count {
+    for seed in seeds {
         let outcome = run(seed, false);
         for path in outcome.paths {
             *seeds_with.entry(path).or_default() += 1;

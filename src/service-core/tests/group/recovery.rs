@@ -9,8 +9,8 @@ use outcomes::version::FAILED_VERSION_LABEL;
 use proto::mesos::v1::TaskState;
 use service_core::template::Template;
 
-use crate::cluster::{AGENTS, Replica};
-use crate::files::{self, DB, Table, WEB};
+use crate::cluster::Replica;
+use crate::files::{self, AGENTS, DB, Table, WEB};
 use crate::simulation::Simulation;
 use crate::world::{Path, TERMINAL, World, seconds};
 use crate::zookeeper::SESSION_TIMEOUT;
@@ -139,7 +139,7 @@ impl Simulation {
 impl World {
     fn heal(&mut self) {
         self.log(format_args!("THE FAULTS END"));
-        self.has_faults = false;
+        (self.has_delays, self.lost_calls) = (false, None);
         for machine in &mut self.machines {
             machine.paused_until = self.now;
             machine.without_master_until = self.now;
@@ -180,11 +180,15 @@ impl World {
                 .iter()
                 .any(|known| known == one.version());
             let is_elsewhere = |other: &Replica| other.agent != one.agent;
-            let is_good = one.serving_since.is_some() && one.fails_at.is_none();
+            let is_good = one.serving_since.is_some() && one.ends_at.is_none();
             is_good && is_known && self.serving(one.version()).any(is_elsewhere)
         })?;
         let applied = facts.applied?;
-        let slots = if applied.is_unique { 1 } else { self.slots };
+        let slots = if applied.is_unique {
+            1
+        } else {
+            self.capacity[0]
+        };
         let has_spare_agent = slots * (AGENTS - 1) >= applied.replicas;
         let (id, agent) = (self.replicas[index].id.clone(), self.replicas[index].agent);
         let version = self.replicas[index].version().to_owned();
@@ -231,7 +235,7 @@ impl World {
             Some("it has two frameworks")
         } else if replicas().count() != table.wanted() {
             Some("it has too many or too few replicas")
-        } else if !replicas().all(|one| one.is_healthy() && one.fails_at.is_none()) {
+        } else if !replicas().all(|one| one.is_healthy() && one.ends_at.is_none()) {
             Some("a replica is not healthy")
         } else if !may_be_old && replicas().any(|one| one.version() != version) {
             Some("an old replica remains")

@@ -5,9 +5,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use crate::checks::Facts;
-use crate::files::{self, API, DB, Table, WEB};
+use crate::cluster::Allocation;
+use crate::files::{self, AGENTS, API, DB, Table, VOLUME, WEB};
 use crate::host::{Host, Process};
-use crate::world::{MACHINES, TERMINAL, TICK, World};
+use crate::world::{MACHINES, TERMINAL, World};
 
 pub struct Simulation {
     world: Rc<RefCell<World>>,
@@ -23,6 +24,17 @@ pub struct Simulation {
 impl Simulation {
     pub fn new(seed: u64, is_traced: bool) -> Self {
         let mut world = World::new(seed, is_traced);
+        world.has_election = !world.one_in(3);
+        world.allocation = world.pick(&[Allocation::Scattered, Allocation::InRounds]);
+        (world.pace, world.check_pace, world.has_reservations) = (3, 3, true);
+        (world.has_delays, world.lost_calls) = (true, Some(300));
+        let slots = 1 + world.below(3);
+        for agent in 0..AGENTS {
+            world.add_agent(slots, "r0");
+            // Also the agents that `db` does not name have its volume.
+            world.volumes.insert((agent, VOLUME));
+        }
+
         let size = match world.has_election {
             true => 2 + world.below(2),
             false => 1,
@@ -42,7 +54,6 @@ impl Simulation {
                 surge: world.pick(&[0, 1, 1, 3]),
             });
         }
-        let slots = world.slots;
         world.log(format_args!(
             "{size} processes; {slots} slots on each agent"
         ));
@@ -79,10 +90,7 @@ impl Simulation {
 
     fn tick(&mut self) {
         let mut world = self.world();
-        world.now += TICK;
-        world.advance_zookeeper();
-        world.advance_cluster();
-        world.check_leaders();
+        world.advance();
         let (now, first) = (world.now, world.below(MACHINES));
         drop(world);
 

@@ -12,11 +12,12 @@ use service_core::definition::Definitions;
 use service_core::runner::Leadership;
 
 use crate::checks::Facts;
-use crate::cluster::{AGENTS, Agent, Master, Replica};
+use crate::cluster::{Agent, Allocation, Master, Replica};
 use crate::host::Candidacy;
 use crate::zookeeper::ZooKeeper;
 
 pub const TICK: Duration = Duration::from_millis(500);
+pub const FOR_EVER: Duration = seconds(1_000_000);
 /// Three machines for the group, and one for the operator's command line.
 pub const MACHINES: usize = 4;
 pub const TERMINAL: usize = 3;
@@ -110,51 +111,98 @@ pub struct Machine {
 pub struct World {
     pub now: Duration,
     pub has_election: bool,
-    /// Requests can be slow or lost.
-    pub has_faults: bool,
     pub machines: [Machine; MACHINES],
     pub zookeeper: ZooKeeper,
     pub master: Master,
-    pub agents: [Agent; AGENTS],
+    pub agents: Vec<Agent>,
     pub replicas: Vec<Replica>,
-    /// How many replicas of one service fit on an agent.
-    pub slots: usize,
-    /// If set, the master offers each agent to one framework at a time, in rounds of this interval.
-    pub allocation_interval: Option<Duration>,
     /// The replicas of torn-down frameworks, each with the end of its grace period.
     pub stopping: Vec<(Replica, Duration)>,
-    /// By the name of the service.
+
+    /// How many replicas fit on each agent.
+    pub capacity: Vec<usize>,
+    /// Each role then has that capacity for itself.
+    pub has_reservations: bool,
+    /// The agent and ID of each persistent volume.
+    pub volumes: BTreeSet<(usize, &'static str)>,
+    pub deactivated: BTreeSet<usize>,
+    pub allocation: Allocation,
+    /// In ticks, on average: how long a task takes to start or stop, and to pass its check.
+    pub pace: usize,
+    pub check_pace: usize,
+    /// In seconds: the longest time until a kill reaches its task.
+    pub kill_delay: usize,
+
+    /// Requests can be slow.
+    pub has_delays: bool,
+    /// One call in this many is lost, and so is one response.
+    pub lost_calls: Option<usize>,
+    /// Another scheduler holds its offers.
+    pub hoarded_agent: Option<usize>,
+    /// Every task fails there.
+    pub broken_agent: Option<usize>,
+    /// New tasks fail on every agent, as in an outage of a download server.
+    pub fails_launches: bool,
+    /// A program that fails after this many seconds.
+    pub crashing: Option<(&'static str, u64)>,
+
+    /// The IDs of all tasks so far.
+    pub launched: BTreeSet<String>,
+    pub kills: usize,
+    /// By the name of a service of the group.
     pub facts: BTreeMap<&'static str, Facts>,
     /// The services that the last reload of a leader has refused.
     pub refused: Option<Vec<String>>,
     pub outcome: Outcome,
     is_traced: bool,
+    seed: u64,
     random: SplitMix64,
     last_serial: u64,
 }
 
 impl World {
+    /// Without agents or faults.
     pub fn new(seed: u64, is_traced: bool) -> Self {
-        let mut random = SplitMix64::seed_from_u64(seed);
         Self {
             now: Duration::ZERO,
-            has_election: !random.next_u64().is_multiple_of(3),
-            has_faults: true,
+            has_election: false,
             machines: Default::default(),
             zookeeper: ZooKeeper::default(),
             master: Master::default(),
-            agents: Default::default(),
+            agents: Vec::new(),
             replicas: Vec::new(),
-            slots: 1 + random.next_u64() as usize % 3,
-            allocation_interval: random.next_u64().is_multiple_of(2).then_some(seconds(2)),
             stopping: Vec::new(),
+            capacity: Vec::new(),
+            has_reservations: false,
+            volumes: BTreeSet::new(),
+            deactivated: BTreeSet::new(),
+            allocation: Allocation::Scattered,
+            pace: 1,
+            check_pace: 1,
+            kill_delay: 0,
+            has_delays: false,
+            lost_calls: None,
+            hoarded_agent: None,
+            broken_agent: None,
+            fails_launches: false,
+            crashing: None,
+            launched: BTreeSet::new(),
+            kills: 0,
             facts: BTreeMap::new(),
             refused: None,
             outcome: Outcome::default(),
             is_traced,
-            random,
+            seed,
+            random: SplitMix64::seed_from_u64(seed),
             last_serial: 0,
         }
+    }
+
+    pub fn advance(&mut self) {
+        self.now += TICK;
+        self.advance_zookeeper();
+        self.advance_cluster();
+        self.check_leaders();
     }
 
     pub fn random(&mut self) -> u64 {
@@ -210,6 +258,17 @@ impl World {
         if !self.outcome.violations.contains(&violation) {
             self.outcome.violations.push(violation);
         }
+    }
+
+    pub fn assert_no_violation(&self) {
+        let Outcome {
+            violations, trace, ..
+        } = &self.outcome;
+        assert!(
+            violations.is_empty(),
+            "{trace}seed {}: {violations:?}",
+            self.seed
+        );
     }
 
     /// Whether the machine's process may act: it holds the lease, or needs none.

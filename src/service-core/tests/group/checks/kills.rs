@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use outcomes::update::STABLE_SECONDS;
+use service_core::Definition;
 use service_core::placement::Launch;
-use service_core::scheduler::{Effect, Report, Scheduler};
+use service_core::scheduler::{Effect, Report, Scheduler, Task, Update};
 use service_core::template::Template;
 
 use crate::cluster::Replica;
-use crate::files::{DB, Table};
+use crate::files::hostname;
 use crate::world::{TERMINAL, World, seconds};
 
 /// A scheduler confirms a kill with a list of the agents and a reconciliation. It cannot know of
@@ -20,7 +21,8 @@ const NEWS_DELAY: Duration = seconds(3);
 /// What the checks remember about one scheduler.
 pub struct Witness {
     machine: usize,
-    pub table: Table,
+    pub definition: Definition,
+    framework_id: String,
     hash: String,
     version: String,
     known_versions: Vec<String>,
@@ -28,7 +30,9 @@ pub struct Witness {
     pub listed_at: Duration,
     /// The tasks that it has decided to kill.
     condemned: BTreeSet<String>,
-    has_seen_failure: bool,
+    pub has_seen_failure: bool,
+    /// No agent will report that failure again, so a later scheduler must know of it.
+    pub has_acknowledged_failure: bool,
     /// It has several replicas that it has not given up, and they are on the same agent.
     pub has_all_on_one_agent: bool,
 }
@@ -37,12 +41,14 @@ impl Witness {
     pub fn new(machine: usize, template: &Template, history: &[Arc<Template>]) -> Self {
         Self {
             machine,
-            table: Table::of(&template.definition),
+            definition: template.definition.clone(),
+            framework_id: String::new(),
             hash: template.definition.hash(),
             version: template.version.clone(),
             known_versions: history.iter().map(|old| old.version.clone()).collect(),
             listed_at: Duration::ZERO,
             condemned: BTreeSet::new(),
+            has_acknowledged_failure: false,
             has_seen_failure: false,
             has_all_on_one_agent: false,
         }
@@ -60,8 +66,11 @@ impl Witness {
 }
 
 impl World {
-    pub fn note_subscription(&mut self, witness: &Witness) {
-        let facts = self.facts_of(witness.table.name);
+    pub fn note_subscription(&mut self, witness: &mut Witness, framework_id: &str) {
+        witness.framework_id = framework_id.to_owned();
+        let Some(facts) = self.facts.get_mut(&*witness.definition.name) else {
+            return;
+        };
         facts.subscribed.insert(witness.hash.clone());
         facts.was_run_by_hand |= witness.machine == TERMINAL;
         facts.known_versions.clone_from(&witness.known_versions);
@@ -70,7 +79,7 @@ impl World {
     /// The scheduler is sending a launch or a kill.
     pub fn check_authority(&mut self, witness: &Witness) {
         self.check_lease(witness.machine);
-        let name = witness.table.name;
+        let name = &*witness.definition.name;
         if witness.machine != TERMINAL && !self.facts[name].permitted.contains(&witness.hash) {
             self.fail(format!("{name} runs a definition that nobody has applied"));
         }
@@ -90,52 +99,68 @@ impl World {
                 Effect::Report(Report::Ended(task, _)) => {
                     witness.condemned.remove(&task.id);
                 }
-                Effect::Kill(task) if witness.condemned.insert(task.id.clone()) => {
-                    let victim = self.replicas.iter().find(|one| one.id == task.id);
-                    let serving = victim.filter(|one| witness.knows_as_serving(one));
-                    let fault = serving.and_then(|victim| match is_update {
-                        true => self.fault_of_replacement(witness, core, victim),
-                        false => self.fault_of_surplus(witness, victim),
-                    });
-                    if let Some(fault) = fault {
-                        let name = witness.table.name;
-                        self.fail(format!("a healthy replica of {name} is killed {fault}"));
-                    }
+                // A single task is killed when its user says so.
+                Effect::Kill(task) if witness.definition.replicas.is_some() => {
+                    self.check_kill(witness, core, task, is_update);
                 }
                 _ => {}
             }
         }
     }
 
+    fn check_kill(
+        &mut self,
+        witness: &mut Witness,
+        core: &Scheduler,
+        task: &Task,
+        is_update: bool,
+    ) {
+        let is_repeated = !witness.condemned.insert(task.id.clone());
+        let may_lack_one = is_update || is_repeated && core.update_state() == Update::Rolling;
+        let needed = witness
+            .definition
+            .replicas()
+            .saturating_sub(may_lack_one.into());
+
+        let victim = self.replicas.iter().find(|one| one.id == task.id);
+        // A replica that was last seen healthy may return from a partition.
+        let seems_healthy = |one: &Replica| task.healthy.unwrap_or(!one.has_check());
+        let is_serving = |one: &Replica| !is_repeated && witness.knows_as_serving(one);
+        let healthy = victim.filter(|one| seems_healthy(one) || is_serving(one));
+        let fault = healthy.and_then(|victim| match is_update {
+            _ if self.others(witness).count() < needed => Some("although it is needed"),
+            _ if !is_serving(victim) => None,
+            true => self.fault_of_replacement(witness, core, victim),
+            false => fault_of_surplus(&witness.definition, victim),
+        });
+        if let Some(fault) = fault {
+            let name = &witness.definition.name;
+            self.fail(format!("a healthy replica of {name} is killed {fault}"));
+        }
+    }
+
     /// Each replica that the scheduler has not given up counts, whether it knows its host or not.
     fn check_launch_rules(&mut self, witness: &Witness, core: &Scheduler, launch: &Launch) {
-        let (table, agent) = (witness.table, &launch.tasks[0].0.agent_id.value);
+        let (definition, agent) = (&witness.definition, &launch.tasks[0].0.agent_id.value);
         let beside = core.live().filter(|task| task.agent == *agent).count();
-        let extra = core.live().count().saturating_sub(table.wanted());
-        let fault = if table.is_stopped {
+        let extra = core.live().count().saturating_sub(definition.replicas());
+        let is_unique = !definition.unique.is_empty();
+        let fault = if definition.replicas() == 0 {
             "although it is stopped"
-        } else if table.is_unique && beside > 1 {
+        } else if is_unique && beside > 1 {
             "beside another replica"
-        } else if !table.is_unique && table.name != DB && extra > table.surge {
+        } else if !is_unique && !definition.is_pinned() && extra > definition.surge() {
             "beyond its surge"
         } else {
             return;
         };
-        self.fail(format!("{} launches {fault}", table.name));
+        self.fail(format!("{} launches {fault}", definition.name));
     }
 
     /// The replicas that still serve, for all that the scheduler can know.
     fn others<'a>(&'a self, witness: &'a Witness) -> impl Iterator<Item = &'a Replica> {
-        let own = self.replicas_of(witness.table.name);
+        let own = self.tasks_of(&witness.framework_id);
         own.filter(|replica| witness.may_count(replica))
-    }
-
-    fn fault_of_surplus(&self, witness: &Witness, victim: &Replica) -> Option<&'static str> {
-        let table = witness.table;
-        if table.name == DB && !table.is_stopped && table.hosts().contains(&victim.agent) {
-            return Some("as a surplus on a named host");
-        }
-        (self.others(witness).count() < table.wanted()).then_some("as a surplus, but is needed")
     }
 
     fn fault_of_replacement(
@@ -158,10 +183,14 @@ impl World {
             Some("for an update that has failed")
         } else if !new.all(is_proven) {
             Some("before the new replicas have proven themselves")
-        } else if self.others(witness).count() + 1 < witness.table.wanted() {
-            Some("for an update, and the service is two short")
         } else {
             None
         }
     }
+}
+
+fn fault_of_surplus(definition: &Definition, victim: &Replica) -> Option<&'static str> {
+    let is_named =
+        definition.replicas() > 0 && definition.hosts().contains(&*hostname(victim.agent));
+    (is_named && victim.volume().is_some()).then_some("as a surplus on a named host")
 }

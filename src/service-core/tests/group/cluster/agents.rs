@@ -6,7 +6,7 @@ use proto::mesos::v1::TaskState;
 use proto::mesos::v1::task_status::{Reason, Source};
 
 use super::master::Framework;
-use crate::world::{Path, World, seconds};
+use crate::world::{FOR_EVER, Path, World, seconds};
 
 /// Both are shorter than the defaults, to keep a seed short. As with the defaults, a scheduler
 /// gives up a silent replica before a new master gives up its agent.
@@ -30,10 +30,34 @@ pub struct Agent {
     pub standing: Standing,
     pub away_until: Duration,
     pub drained_until: Duration,
-    unreachable_at: Duration,
+    pub unreachable_at: Duration,
+    pub rack: String,
 }
 
 impl World {
+    pub fn add_agent(&mut self, slots: usize, rack: &str) {
+        self.capacity.push(slots);
+        let rack = rack.to_owned();
+        self.agents.push(Agent {
+            rack,
+            ..Agent::default()
+        });
+    }
+
+    /// Gives it this standing at once, and no timeout changes that.
+    pub fn hold_agent(&mut self, agent: usize, standing: Standing) {
+        let before = self.agents[agent].standing;
+        match standing {
+            _ if standing == before => {}
+            Standing::Connected => self.reregister(agent),
+            _ => self.disconnect_agent(agent, FOR_EVER),
+        }
+        self.agents[agent].unreachable_at = FOR_EVER;
+        if standing == Standing::Unreachable && before != standing {
+            self.mark_unreachable(agent);
+        }
+    }
+
     pub fn disconnect_agent(&mut self, agent: usize, until: Duration) {
         self.log(format_args!("node{agent} is away until {until:?}"));
         // Limit: a new service does not wait for the stopping replicas of an agent that is away.
@@ -94,7 +118,7 @@ impl World {
         }
         for replica in self.replicas.iter_mut().filter(|one| one.agent == agent) {
             replica.is_listed_as_unreachable = true;
-            replica.is_kill_due = false;
+            replica.kill_at = None;
             let (id, status) = (
                 &replica.framework.id,
                 replica.status(TaskState::TaskUnreachable),
@@ -148,6 +172,10 @@ impl World {
 
     pub fn is_connected(&self, agent: usize) -> bool {
         self.agents[agent].standing == Standing::Connected
+    }
+
+    pub fn is_active(&self, agent: usize) -> bool {
+        self.is_connected(agent) && !self.is_drained(agent) && !self.deactivated.contains(&agent)
     }
 
     pub fn is_drained(&self, agent: usize) -> bool {

@@ -1,25 +1,26 @@
 //! The calls of a subscribed scheduler that concern tasks.
 
-use proto::mesos::v1::TaskState::{TaskDropped, TaskGone, TaskUnreachable};
+use proto::mesos::v1::TaskState::{TaskDropped, TaskFailed, TaskGone, TaskUnreachable};
 use proto::mesos::v1::TaskStatus;
 use proto::mesos::v1::task_status::Reason;
-use service_core::lists::Label;
+use service_core::Definition;
 use service_core::placement::Launch;
+use service_core::pulls::ImageSource;
 use service_core::scheduler::Task;
 
 use super::replicas::status;
 use super::{Replica, Standing, index_of};
-use crate::files::{BROKEN, Table};
+use crate::files::{BROKEN, HOPELESS};
 use crate::world::World;
 
 /// In seconds. A version that lasts for 10 s counts as good.
 const LONGEST_BROKEN_LIFE: usize = 7;
 
 impl World {
-    /// `table` is that of the scheduler, and only serves the checks.
-    pub fn launch(&mut self, framework_id: &str, launch: Launch, table: Table) {
+    /// `definition` is that of the scheduler, and only serves the checks.
+    pub fn launch(&mut self, framework_id: &str, launch: Launch, definition: &Definition) {
         let is_valid = self.take_offer(&launch.offer).is_some();
-        for (task, _) in launch.tasks {
+        for (task, source) in launch.tasks {
             let (id, agent) = (&task.task_id.value, index_of(&task.agent_id.value));
             if !is_valid {
                 let dropped = status(id, agent, TaskDropped);
@@ -30,14 +31,17 @@ impl World {
 
             self.log(format_args!("    {id} is launched on node{agent}"));
             let info = self.master.frameworks[framework_id].info.clone();
-            let mut replica = Replica::new(id.clone(), agent, info);
-            for label in task.labels.iter().flat_map(|all| &all.labels) {
-                let (key, value) = (label.key.clone(), label.value().to_owned());
-                replica.labels.push(Label { key, value });
+            let mut replica = Replica::new(task, agent, info, self.now);
+            let is_broken = [BROKEN, HOPELESS].contains(&replica.program());
+            replica.ends_at = is_broken.then(|| self.within(LONGEST_BROKEN_LIFE));
+            replica.stays_sick = replica.program() == HOPELESS;
+            self.check_launch(&replica, definition);
+
+            // The registry of images is always down.
+            if source == ImageSource::Registry {
+                let status = replica.change(TaskFailed, None).unwrap();
+                status.set_reason(Reason::ContainerLaunchFailed);
             }
-            let is_broken = task.command.as_ref().unwrap().value() == BROKEN;
-            replica.fails_at = is_broken.then(|| self.within(LONGEST_BROKEN_LIFE));
-            self.check_launch(&replica, &task, table);
             self.replicas.push(replica);
         }
     }
@@ -57,8 +61,10 @@ impl World {
 
     /// The master repeats a kill when a disconnected agent returns.
     pub fn kill(&mut self, framework_id: &str, task: &Task) {
+        self.kills += 1;
+        let arrival = self.within(self.kill_delay);
         match self.known_replica(&task.id) {
-            Some(index) => self.replicas[index].is_kill_due = true,
+            Some(index) => _ = self.replicas[index].kill_at.get_or_insert(arrival),
             None => self.reconcile_task(framework_id, task),
         }
     }

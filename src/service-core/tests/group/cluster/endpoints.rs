@@ -1,5 +1,7 @@
 //! The master's lists. They are empty until it has read its registry.
 
+use std::collections::BTreeSet;
+
 use outcomes::amounts::Amounts;
 use proto::mesos::v1::TaskState;
 use serde::de::IgnoredAny;
@@ -7,8 +9,8 @@ use serde_json::{Value, json};
 use service_core::capacity::ListedAgents;
 use service_core::lists::{self, Frameworks, State};
 
-use super::{AGENTS, Info, REPLICA_MEMORY, Replica, Standing};
-use crate::files::{VOLUME, hostname};
+use super::{CPUS, Info, REPLICA_MEMORY, Replica, Standing};
+use crate::files::hostname;
 use crate::world::World;
 
 impl World {
@@ -46,12 +48,12 @@ impl World {
             recovered: false,
             used_resources: Default::default(),
             id: info.id.clone(),
-            name: info.name.to_owned(),
+            name: info.name.clone(),
             user: "nobody".to_owned(),
             tasks: self.known_replicas(&info.id).map(task).collect(),
             unreachable_tasks: unreachable.map(|_| IgnoredAny).collect(),
             principal: String::new(),
-            roles: vec![info.name.to_owned()],
+            roles: vec![info.role.clone()],
             hostname: format!("p{}", info.machine),
             connected,
             labels: info.labels.clone(),
@@ -60,28 +62,42 @@ impl World {
 
     /// The response of `/slaves`.
     pub fn slaves(&self) -> ListedAgents {
-        let registered = (0..AGENTS).filter(|agent| self.is_registered(*agent));
+        let registered = (0..self.agents.len()).filter(|agent| self.is_registered(*agent));
         let slaves = registered.map(|agent| self.slave(agent)).collect();
         serde_json::from_value(Value::from_iter([("slaves", Value::Array(slaves))])).unwrap()
     }
 
     /// The memory in use is subtracted in advance, which keeps the response small.
     fn slave(&self, agent: usize) -> Value {
-        let (mut reserved, mut volumes) = (json!({}), json!({}));
-        for role in self.facts.keys() {
-            let free = REPLICA_MEMORY * (self.slots - self.used_slots(role, agent)) as f64;
-            reserved[role] = json!({"cpus": 1, "mem": free});
-            volumes[role] = json!([{"disk": {"persistence": {"id": VOLUME}}}]);
-        }
-        json!({
+        let is_deactivated = self.is_drained(agent) || self.deactivated.contains(&agent);
+        let mut listed = json!({
             "id": agent.to_string(),
             "hostname": hostname(agent),
-            "active": self.is_connected(agent) && !self.is_drained(agent),
-            "deactivated": self.is_drained(agent),
+            "attributes": {"rack": self.agents[agent].rack},
+            "active": self.is_active(agent),
+            "deactivated": is_deactivated,
             "drain_info": self.is_drained(agent).then_some(true),
-            "reserved_resources": reserved,
-            "reserved_resources_full": volumes,
-        })
+        });
+
+        let roles = self.master.frameworks.values().map(|one| &*one.info.role);
+        for role in BTreeSet::from_iter(roles.chain(self.facts.keys().copied())) {
+            let free = json!({
+                "cpus": CPUS,
+                "mem": REPLICA_MEMORY * self.free_slots(role, agent) as f64,
+                "ports": "[80-80]",
+            });
+            if !self.is_port_free(role, agent) {
+                listed["used_resources"]["ports"] = "[80-80]".into();
+            }
+            match self.has_reservations {
+                true => listed["reserved_resources"][role] = free,
+                false => listed["unreserved_resources"] = free,
+            }
+            let volumes = self.volumes_of(role, agent).into_iter();
+            let volumes = volumes.map(|id| json!({"disk": {"persistence": {"id": id}}}));
+            listed["reserved_resources_full"][role] = volumes.collect();
+        }
+        listed
     }
 }
 
@@ -103,6 +119,6 @@ fn task(replica: &Replica) -> lists::Task {
             healthy: replica.forwarded.healthy,
         }],
         container: None,
-        labels: replica.labels.clone(),
+        labels: replica.labels().map(super::master::listed_label).collect(),
     }
 }

@@ -6,39 +6,43 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use proto::mesos::v1::task_status::{Reason, Source};
-use proto::mesos::v1::{FrameworkInfo, TaskStatus};
+use proto::mesos::v1::{self, FrameworkInfo, TaskStatus};
 use service_core::lists::Label;
 use service_core::scheduler::Input;
 
 use super::offers::{Filter, Outstanding};
-use super::{AGENTS, Replica, Standing};
-use crate::files::role_of;
+use super::{Replica, Standing};
 use crate::world::World;
 
 /// The parts of a `FrameworkInfo` that matter here.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Info {
     /// Empty in the SUBSCRIBE of a new framework.
     pub id: String,
-    pub name: &'static str,
+    pub name: String,
+    pub role: String,
     pub machine: usize,
     pub labels: Vec<Label>,
     /// A scheduler has sent later labels, which an agent has missed.
     pub is_outdated: Cell<bool>,
 }
 
+pub(super) fn listed_label(label: &v1::Label) -> Label {
+    Label {
+        key: label.key.clone(),
+        value: label.value().to_owned(),
+    }
+}
+
 impl Info {
     pub fn new(framework: &FrameworkInfo, machine: usize) -> Self {
         let labels = framework.labels.iter().flat_map(|all| &all.labels);
-        let labels = labels.map(|label| Label {
-            key: label.key.clone(),
-            value: label.value().to_owned(),
-        });
         Self {
             id: framework.id.clone().unwrap_or_default().value,
-            name: role_of(&framework.name),
+            name: framework.name.clone(),
+            role: framework.roles[0].clone(),
             machine,
-            labels: labels.collect(),
+            labels: labels.map(listed_label).collect(),
             is_outdated: false.into(),
         }
     }
@@ -57,7 +61,8 @@ pub struct Framework {
     pub info: Rc<Info>,
     pub stream: Option<Stream>,
     pub is_suppressed: bool,
-    pub filters: [Option<Filter>; AGENTS],
+    pub filters: BTreeMap<usize, Filter>,
+    pub subscribed_at: Duration,
 }
 
 #[derive(Default)]
@@ -67,6 +72,8 @@ pub struct Master {
     pub registry_read_at: Duration,
     pub frameworks: BTreeMap<String, Framework>,
     pub(super) completed: Vec<Rc<Info>>,
+    /// The tasks whose end has been acknowledged.
+    pub ended: Vec<Replica>,
     pub(super) offers: Vec<Outstanding>,
     pub(super) next_round: Duration,
 }
@@ -77,7 +84,8 @@ impl Framework {
             info,
             stream: None,
             is_suppressed: true,
-            filters: [None; AGENTS],
+            filters: BTreeMap::new(),
+            subscribed_at: Duration::ZERO,
         }
     }
 
@@ -100,6 +108,15 @@ impl Master {
         status.set_reason(reason);
         status.uuid = None;
         self.send(framework_id, Input::Update(Box::new(status)));
+    }
+
+    /// The number of events that its scheduler has not read.
+    pub fn backlog(&self, framework_id: &str) -> usize {
+        let stream = self
+            .frameworks
+            .get(framework_id)
+            .and_then(|one| one.stream.as_ref());
+        stream.map_or(0, |stream| stream.borrow().len())
     }
 
     pub fn is_subscriber(&self, framework_id: &str, stream: &Stream) -> bool {
@@ -137,11 +154,11 @@ impl World {
             "The master fails. The next leads at {elected:?}, and has its registry at {read:?}"
         ));
 
-        for agent in 0..AGENTS {
+        for agent in 0..self.agents.len() {
             self.await_reregistration(agent);
         }
         for replica in &mut self.replicas {
-            replica.is_kill_due = false;
+            replica.kill_at = None;
             replica.is_listed_as_unreachable = false;
         }
     }
@@ -156,13 +173,14 @@ impl World {
             let master = self.master.term * 7 % 10;
             info.id = format!("m{master}-{:05}", self.serial());
         }
-        let (id, name, machine) = (info.id.clone(), info.name, info.machine);
+        let (id, name, machine) = (info.id.clone(), &info.name, info.machine);
         self.log(format_args!("p{machine} {name}: Subscribed as {id}"));
 
         let stream = Stream::default();
         let framework = Framework {
             stream: Some(stream.clone()),
             is_suppressed,
+            subscribed_at: self.now,
             ..Framework::new(Rc::new(info.clone()))
         };
         if let Some(earlier) = self.master.frameworks.insert(id.clone(), framework) {
@@ -185,6 +203,17 @@ impl World {
             }
         }
         self.master.frameworks.get_mut(&info.id).unwrap().info = info.clone();
+    }
+
+    /// The events that are on their way are lost.
+    pub fn close_stream(&mut self, framework_id: &str) {
+        let framework = self.master.frameworks.get_mut(framework_id);
+        if let Some(stream) = framework.and_then(|one| one.stream.take()) {
+            stream.replace([Event::Input(Input::Disconnected)].into());
+        }
+        self.master
+            .offers
+            .retain(|offer| offer.framework_id != framework_id);
     }
 
     /// The master sees a closed connection only if the scheduler's machine reaches it.

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use proto::mesos::v1::TaskState::{self, *};
 use proto::mesos::v1::task_status::{Reason, Source};
-use proto::mesos::v1::{AgentId, TaskId, TaskStatus};
-use service_core::lists::Label;
+use proto::mesos::v1::{AgentId, Label, TaskId, TaskInfo, TaskStatus};
 use service_core::scheduler::Input;
 
-use super::Info;
+use super::{Info, REPLICA_MEMORY};
 use crate::world::{Path, World, seconds};
 
 const RETRY_INTERVAL: Duration = seconds(10);
@@ -20,28 +19,36 @@ pub struct Replica {
     pub agent: usize,
     /// As its agent remembers it.
     pub framework: Rc<Info>,
-    pub labels: Vec<Label>,
+    pub task: TaskInfo,
+    pub started: Duration,
+    /// When its agent last had a new update.
+    pub updated: Duration,
+    pub has_run: bool,
     pub state: TaskState,
     pub healthy: Option<bool>,
-    /// Set for a broken version.
-    pub fails_at: Option<Duration>,
+    /// Set for a broken version, and for a job.
+    pub ends_at: Option<Duration>,
+    /// Its check neither passes nor kills it.
+    pub stays_sick: bool,
     pub first_healthy: Option<Duration>,
     /// It *serves* while it is healthy on a connected agent.
     pub serving_since: Option<Duration>,
     pub last_served: Option<Duration>,
     /// Why its executor is killing it: a drain, or its health check.
-    is_drained: bool,
+    pub is_drained: bool,
     is_terminally_ill: bool,
     unacknowledged: VecDeque<TaskStatus>,
     updates: u8,
+    observed_updates: u8,
     pub(super) next_retry: Duration,
 
     /// The rest is what the master knows. Reconciliation reports this update.
-    pub(super) forwarded: TaskStatus,
+    pub forwarded: TaskStatus,
     /// The agent adds the latest state to each update, which frees the resources.
-    pub(super) listed_state: TaskState,
+    pub listed_state: TaskState,
     pub(super) is_listed_as_unreachable: bool,
-    pub(super) is_kill_due: bool,
+    /// When a kill reaches it, if its agent is connected.
+    pub kill_at: Option<Duration>,
 }
 
 pub(super) fn status(id: &str, agent: usize, state: TaskState) -> TaskStatus {
@@ -59,16 +66,21 @@ pub(super) fn status(id: &str, agent: usize, state: TaskState) -> TaskStatus {
 }
 
 impl Replica {
-    pub(super) fn new(id: String, agent: usize, framework: Rc<Info>) -> Self {
+    pub fn new(task: TaskInfo, agent: usize, framework: Rc<Info>, now: Duration) -> Self {
+        let id = task.task_id.value.clone();
         Self {
             forwarded: status(&id, agent, TaskStaging),
             id,
             agent,
             framework,
-            labels: Vec::new(),
+            task,
+            started: now,
+            updated: now,
+            has_run: false,
             state: TaskStaging,
             healthy: None,
-            fails_at: None,
+            ends_at: None,
+            stays_sick: false,
             first_healthy: None,
             serving_since: None,
             last_served: None,
@@ -76,10 +88,11 @@ impl Replica {
             is_terminally_ill: false,
             unacknowledged: VecDeque::new(),
             updates: 0,
+            observed_updates: 0,
             next_retry: Duration::ZERO,
             listed_state: TaskStaging,
             is_listed_as_unreachable: false,
-            is_kill_due: false,
+            kill_at: None,
         }
     }
 
@@ -88,11 +101,46 @@ impl Replica {
     }
 
     pub fn is_healthy(&self) -> bool {
-        self.state == TaskRunning && self.healthy == Some(true)
+        self.state == TaskRunning && self.healthy.unwrap_or(!self.has_check())
+    }
+
+    pub fn has_check(&self) -> bool {
+        self.task.health_check.is_some()
+    }
+
+    pub fn is_acknowledged(&self) -> bool {
+        self.unacknowledged.is_empty()
+    }
+
+    /// A job has none.
+    pub fn program(&self) -> &str {
+        self.task
+            .command
+            .as_ref()
+            .map_or("", |command| command.value())
+    }
+
+    pub fn labels(&self) -> impl Iterator<Item = &Label> {
+        self.task.labels.iter().flat_map(|all| &all.labels)
+    }
+
+    pub fn slots(&self) -> usize {
+        let memory = self.task.resources.iter().find(|one| one.name == "mem");
+        (memory.and_then(|one| one.scalar).unwrap().value / REPLICA_MEMORY) as usize
+    }
+
+    /// The ID of its persistent volume.
+    pub fn volume(&self) -> Option<&str> {
+        let disk = self
+            .task
+            .resources
+            .iter()
+            .find_map(|one| one.disk.as_ref())?;
+        Some(&disk.persistence.as_ref()?.id)
     }
 
     pub fn version(&self) -> &str {
-        outcomes::version::of_task(&self.id).unwrap()
+        outcomes::version::of_task(&self.id).unwrap_or_default()
     }
 
     pub(super) fn status(&self, state: TaskState) -> TaskStatus {
@@ -104,7 +152,9 @@ impl Replica {
         if !self.is_alive() {
             return None;
         }
+        let healthy = healthy.filter(|_| self.has_check());
         (self.state, self.healthy) = (state, healthy);
+        self.has_run |= state == TaskRunning;
         self.updates += 1;
         let mut status = self.status(state);
         status.healthy = healthy;
@@ -140,11 +190,24 @@ impl Replica {
 }
 
 impl World {
+    pub fn tasks_of<'a>(&'a self, framework_id: &'a str) -> impl Iterator<Item = &'a Replica> {
+        self.replicas
+            .iter()
+            .filter(move |one| one.framework.id == framework_id)
+    }
+
+    pub fn alive_on(&self, agent: usize) -> impl Iterator<Item = &Replica> {
+        self.replicas
+            .iter()
+            .filter(move |one| one.agent == agent && one.is_alive())
+    }
+
     /// An agent forgets a task, and with the last one its framework, at the last acknowledgement.
     pub(super) fn advance_replicas(&mut self) {
         self.stopping.retain(|(_, until)| self.now < *until);
         let mut replicas = std::mem::take(&mut self.replicas);
-        replicas.retain(|replica| replica.is_alive() || !replica.unacknowledged.is_empty());
+        let ended = replicas.extract_if(.., |one| !one.is_alive() && one.is_acknowledged());
+        self.master.ended.extend(ended);
         for replica in &mut replicas {
             self.execute(replica);
             self.observe(replica);
@@ -155,21 +218,25 @@ impl World {
 
     fn execute(&mut self, replica: &mut Replica) {
         let is_connected = self.is_connected(replica.agent);
-        let has_crashed = replica.fails_at.is_some_and(|time| self.now >= time);
+        let is_killed = replica.kill_at.is_some_and(|time| self.now >= time);
         let failed_check = replica.is_terminally_ill.then_some(false);
         let (state, healthy) = match replica.state {
             _ if !replica.is_alive() => return,
-            TaskKilling if self.one_in(3) => (TaskKilled, failed_check),
+            TaskKilling if self.one_in(self.pace) => (TaskKilled, failed_check),
             TaskKilling => return,
-            _ if has_crashed => (TaskFailed, None),
-            _ if is_connected && replica.is_kill_due => (TaskKilling, None),
+            _ if self.has_exited(replica) && replica.program().is_empty() => (TaskFinished, None),
+            _ if self.has_exited(replica) => (TaskFailed, None),
+            _ if is_connected && is_killed => (TaskKilling, None),
             _ if is_connected && self.is_drained(replica.agent) => {
                 self.took(Path::Drained);
                 replica.is_drained = true;
                 (TaskKilling, None)
             }
-            _ if replica.is_healthy() || !self.one_in(3) => return,
-            TaskStaging => (TaskRunning, None),
+            TaskStaging if self.one_in(self.pace) => (TaskRunning, None),
+            TaskStaging => return,
+            _ if replica.is_healthy() || replica.stays_sick || !self.one_in(self.check_pace) => {
+                return;
+            }
             _ if replica.is_terminally_ill => (TaskKilling, None),
             _ => (TaskRunning, Some(true)),
         };
@@ -180,7 +247,20 @@ impl World {
         ));
     }
 
+    fn has_exited(&self, replica: &Replica) -> bool {
+        let is_due = |(program, life)| {
+            replica.program() == program && self.now >= replica.started + seconds(life)
+        };
+        replica.ends_at.is_some_and(|time| self.now >= time)
+            || self.crashing.is_some_and(is_due)
+            || self.broken_agent == Some(replica.agent)
+            || self.fails_launches && replica.state == TaskStaging
+    }
+
     fn observe(&mut self, replica: &mut Replica) {
+        if std::mem::replace(&mut replica.observed_updates, replica.updates) != replica.updates {
+            replica.updated = self.now;
+        }
         if replica.is_healthy() {
             replica.first_healthy.get_or_insert(self.now);
         }
@@ -202,8 +282,11 @@ impl World {
         {
             replica.tell_master();
             replica.next_retry = self.now + RETRY_INTERVAL;
-            let update = Input::Update(Box::new(replica.forwarded.clone()));
-            self.master.send(&replica.framework.id, update);
+            // An update can arrive twice.
+            for _ in 0..=self.below(2) {
+                let update = Input::Update(Box::new(replica.forwarded.clone()));
+                self.master.send(&replica.framework.id, update);
+            }
         }
     }
 }

@@ -86,7 +86,7 @@ impl Subscription {
     /// Returns whether the master has confirmed the call.
     fn deliver(&self, call: Call<'_>, stream: &Stream) -> Result<bool, Failure> {
         let (mut world, mut info) = (self.host.world(), self.info.borrow_mut());
-        let is_lost = |world: &mut World| world.has_faults && world.one_in(300);
+        let is_lost = |world: &mut World| world.lost_calls.is_some_and(|odds| world.one_in(odds));
         if !world.reaches_master(self.host.machine) || is_lost(&mut world) {
             return Ok(false);
         }
@@ -99,18 +99,17 @@ impl Subscription {
             };
         }
 
+        let mut notes = self.host.notes.borrow_mut();
+        let witness = notes.witnesses.get_mut(&info.name).unwrap();
         let (id, mut updated) = (&info.id, None);
         match call {
-            Call::Launch(launch) => {
-                world.launch(
-                    id,
-                    launch,
-                    self.host.notes.borrow().witnesses[info.name].table,
-                );
-            }
+            Call::Launch(launch) => world.launch(id, launch, &witness.definition),
             Call::Decline(ids, refusal) => world.decline(&ids, refusal.unwrap_or(DEFAULT_REFUSAL)),
             Call::DeclineInverse(..) => unreachable!("the model has no maintenance"),
-            Call::Acknowledge(status) => world.acknowledge(&status),
+            Call::Acknowledge(status) => {
+                witness.has_acknowledged_failure = witness.has_seen_failure;
+                world.acknowledge(&status);
+            }
             Call::Reconcile(tasks) => world.reconcile(id, &tasks),
             Call::Kill(task) => world.kill(id, &task),
             Call::Revive => world.set_suppressed(id, false),
@@ -164,15 +163,16 @@ fn subscribe(world: &mut World, host: &Host, info: Info, is_suppressed: bool) ->
     if !world.has_registry() {
         return None;
     }
-    let name = info.name;
+    let name = info.name.clone();
     let response = match world.subscribe(info, is_suppressed) {
         Some((id, stream)) => {
-            world.note_subscription(&host.notes.borrow().witnesses[name]);
+            let mut notes = host.notes.borrow_mut();
+            world.note_subscription(notes.witnesses.get_mut(&name).unwrap(), &id);
             Response::Accepted(id, stream)
         }
         None => Response::Removed,
     };
-    let is_lost = world.has_faults && world.one_in(30);
+    let is_lost = world.lost_calls.is_some() && world.one_in(30);
     (!is_lost).then_some(response)
 }
 
@@ -218,7 +218,7 @@ impl host::Subscription<Failure> for Subscription {
     }
 
     async fn call(&self, call: Call<'_>) -> Result<Delivery, Failure> {
-        let (host, name) = (&self.host, self.info.borrow().name);
+        let (host, name) = (&self.host, &self.info.borrow().name.clone());
         match &call {
             // The SDK sends nothing for an update of the master's own.
             Call::Acknowledge(status) if status.uuid.is_none() => return Ok(Delivery::Confirmed),

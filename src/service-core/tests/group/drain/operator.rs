@@ -2,10 +2,11 @@
 
 use outcomes::drain::{AgentIds, DrainObstacle, Guard, Pin, Settings, Step};
 use proto::mesos::v1::master::response::GetState;
+use service_core::scheduler::Task;
 
-use super::cluster::{AgentState, Cluster};
-use super::team::Team;
-use super::views;
+use super::service::Service;
+use super::{JOBS, views};
+use crate::world::{FOR_EVER, World};
 
 /// For each wait.
 const LIMIT_SECONDS: u64 = 150;
@@ -75,8 +76,8 @@ impl Operator {
         self.stage == Stage::Finished
     }
 
-    fn begin(&mut self, cluster: &mut Cluster) {
-        cluster.log("the drain starts");
+    fn begin(&mut self, world: &mut World) {
+        world.log(format_args!("the drain starts"));
         self.guard = Guard::new(Settings {
             selected: (0..self.selected).map(|agent| agent.to_string()).collect(),
             ignored: self.ignored.clone(),
@@ -85,104 +86,97 @@ impl Operator {
             can_kill: true,
             ..Settings::default()
         });
-        self.started = cluster.now;
+        self.started = world.now.as_secs();
         self.has_deactivated = false;
-        self.enter(cluster, Stage::Replacing);
+        self.enter(world, Stage::Replacing);
     }
 
     /// A sidecar declares no count, so after an update of its group the drain can wait for it in
     /// vain. The manual's remedy is the `--ignore` that the error suggests. Any other wait must end
     /// without help.
-    fn ignore_updated_sidecar(&mut self, cluster: &mut Cluster, teams: &[Team]) {
-        for team in teams.iter().filter(|team| team.was_updated) {
-            let framework = views::framework_id(Some(team.number));
-            let sidecar = format!("{}@{framework}", views::SIDECAR);
+    fn ignore_updated_sidecar(&mut self, world: &mut World, services: &[Service]) {
+        for service in services.iter().filter(|one| one.was_updated) {
+            let sidecar = format!("{}@{}", views::SIDECAR, service.team.id);
             let is_for_sidecar =
                 |obstacle: &DrainObstacle| obstacle.ignore.as_ref() == Some(&sidecar);
 
             if !self.obstacles.is_empty() && self.obstacles.iter().all(is_for_sidecar) {
-                cluster.log(&format!("the operator ignores {sidecar}"));
+                world.log(format_args!("the operator ignores {sidecar}"));
                 self.ignored.push(sidecar);
             }
         }
     }
 
-    fn enter(&mut self, cluster: &Cluster, stage: Stage) {
+    fn enter(&mut self, world: &World, stage: Stage) {
         self.stage = stage;
-        self.deadline = cluster.now + LIMIT_SECONDS;
+        self.deadline = world.now.as_secs() + LIMIT_SECONDS;
     }
 
-    pub fn step(&mut self, cluster: &mut Cluster, teams: &[Team]) {
-        if !cluster.has_leader() || cluster.below(2) == 0 {
+    pub fn step(&mut self, world: &mut World, services: &[Service]) {
+        let is_whole = (0..world.agents.len()).all(|agent| world.is_connected(agent));
+        if !is_whole || !world.one_in(4) {
             return;
         }
 
-        let next = (0..self.selected).find(|at| cluster.agents[*at].state != AgentState::Draining);
+        let next = (0..self.selected).find(|at| !world.is_drained(*at));
         match (self.stage, next) {
             (Stage::NotStarted | Stage::Finished, _) => {}
-            (Stage::Starting, _) => self.begin(cluster),
-            _ if cluster.now > self.deadline => {
-                self.ignore_updated_sidecar(cluster, teams);
-                self.begin(cluster);
+            (Stage::Starting, _) => self.begin(world),
+            _ if world.now.as_secs() > self.deadline => {
+                self.ignore_updated_sidecar(world, services);
+                self.begin(world);
             }
-            (Stage::Updates, _) => self.await_updates(cluster, teams),
-            (Stage::Moving, Some(agent)) => self.take_step(cluster, teams, agent),
-            _ => self.await_replacements(cluster, teams, next),
+            (Stage::Updates, _) => self.await_updates(world, services),
+            (Stage::Moving, Some(agent)) => self.take_step(world, services, agent),
+            _ => self.await_replacements(world, services, next),
         }
     }
 
-    fn await_replacements(&mut self, cluster: &Cluster, teams: &[Team], next: Option<usize>) {
+    fn await_replacements(&mut self, world: &World, services: &[Service], next: Option<usize>) {
         let mut drained = 0..next.unwrap_or(self.selected);
-        if drained.any(|agent| cluster.alive_on(agent).next().is_some()) {
+        if drained.any(|agent| world.alive_on(agent).next().is_some()) {
             return;
         }
 
-        let reading = views::reading(cluster, teams, self.started);
+        let reading = views::reading(world, services, self.started);
         let is_needed = self.guard.needs_state(&reading, &AgentIds::new());
-        let state = state_if(is_needed, cluster, teams);
+        let state = state_if(is_needed, world, services);
         self.obstacles = self.guard.missing(&reading, &state);
         if !self.obstacles.is_empty() {
             return;
         }
 
         if next.is_none() {
-            self.enter(cluster, Stage::Finished);
+            self.enter(world, Stage::Finished);
         } else if self.has_deactivated {
-            self.enter(cluster, Stage::Moving);
+            self.enter(world, Stage::Moving);
         } else {
-            self.enter(cluster, Stage::Updates);
+            self.enter(world, Stage::Updates);
         }
     }
 
-    fn await_updates(&mut self, cluster: &mut Cluster, teams: &[Team]) {
-        let reading = views::reading(cluster, teams, self.started);
+    fn await_updates(&mut self, world: &mut World, services: &[Service]) {
+        let reading = views::reading(world, services, self.started);
         self.obstacles = self.guard.unfinished_updates(&reading);
         if !self.obstacles.is_empty() {
             return;
         }
 
-        cluster.log("the drain deactivates its agents");
-        for agent in &mut cluster.agents[..self.selected] {
-            if agent.state == AgentState::Active {
-                agent.state = AgentState::Deactivated;
-            }
-        }
+        world.log(format_args!("the drain deactivates its agents"));
+        world.deactivated.extend(0..self.selected);
         self.has_deactivated = true;
-        self.enter(cluster, Stage::Moving);
+        self.enter(world, Stage::Moving);
     }
 
-    fn take_step(&mut self, cluster: &mut Cluster, teams: &[Team], agent: usize) {
+    fn take_step(&mut self, world: &mut World, services: &[Service], agent: usize) {
         let agents = AgentIds::from([agent.to_string()]);
-        let reading = views::reading(cluster, teams, self.started);
+        let reading = views::reading(world, services, self.started);
         let is_needed = self.guard.needs_state(&reading, &agents);
-        let before: Vec<_> = teams
-            .iter()
-            .map(|team| cluster.spared(team.number))
-            .collect();
+        let before: Vec<_> = services.iter().map(|one| one.spared(world)).collect();
 
         match self
             .guard
-            .next_step(&reading, &agents, &state_if(is_needed, cluster, teams))
+            .next_step(&reading, &agents, &state_if(is_needed, world, services))
         {
             Step::Wait(obstacles) => {
                 self.obstacles = obstacles;
@@ -192,34 +186,35 @@ impl Operator {
                 self.guard.record_move(&reading, &replica);
                 self.moves += 1;
                 self.group_moves += u64::from(!replica.companions.is_empty());
-                cluster.log(&format!("the drain moves {}", replica.task_id));
-                cluster.kill(&replica.task_id);
+                world.log(format_args!("the drain moves {}", replica.task_id));
+                let mut tasks = world.replicas.iter();
+                let moved = tasks.find(|one| one.id == replica.task_id).unwrap();
+                let framework = moved.framework.id.clone();
+                world.kill(&framework, &Task::new(&replica.task_id, &agent.to_string()));
             }
             Step::Drain => {
-                let has_job = cluster.alive_on(agent).any(|one| one.team.is_none());
-                cluster.require(!has_job, || "the drain kills a job".to_owned());
-                cluster.drain(agent);
+                if world.alive_on(agent).any(|one| one.framework.id == JOBS) {
+                    world.fail("the drain kills a job".to_owned());
+                }
+                world.drain(agent, FOR_EVER);
                 self.pins
                     .extend(self.guard.stranded_services().map(|one| one.pin));
             }
         }
-        self.enter(cluster, Stage::Replacing);
+        self.enter(world, Stage::Replacing);
 
-        for (team, before) in teams.iter().zip(before) {
-            let after = cluster.spared(team.number);
-            cluster.require(after == before || after + 1 >= team.wanted, || {
-                format!(
-                    "the drain leaves team {} with {after} replicas",
-                    team.number
-                )
-            });
+        for (service, before) in services.iter().zip(before) {
+            let (id, after) = (&service.team.id, service.spared(world));
+            if after != before && after + 1 < service.wanted {
+                world.fail(format!("the drain leaves {id} with {after} replicas"));
+            }
         }
     }
 }
 
-fn state_if(is_needed: bool, cluster: &Cluster, teams: &[Team]) -> GetState {
+fn state_if(is_needed: bool, world: &World, services: &[Service]) -> GetState {
     if is_needed {
-        views::state(cluster, teams)
+        views::state(world, services)
     } else {
         GetState::default()
     }
