@@ -33,6 +33,7 @@ pub enum Error {
     HeldByPeer(String),
 }
 
+#[allow(clippy::large_enum_variant, reason = "it is matched at once")]
 pub enum ServiceEvent<'a, Failure> {
     /// It has a record or a scheduler, but is not in the files.
     Undefined,

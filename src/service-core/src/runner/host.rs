@@ -86,6 +86,7 @@ pub enum Received {
     Other(Input),
 }
 
+#[allow(clippy::large_enum_variant, reason = "it is matched at once")]
 pub enum Call<'a> {
     /// The rest of the offer gets no filter, because the next replica may need it.
     Launch(Launch),

@@ -27,7 +27,7 @@ pub fn beside<T>(
     background: impl Future<Output = !>,
 ) -> impl Future<Output = T> {
     let background = Box::pin(background);
-    race(work, async { background.await })
+    race(work, async { match background.await {} })
 }
 
 /// `None` if `work` has not ended in time.
