@@ -10,7 +10,8 @@
 //! A command line runs only a [`Service`], and a single task only a [`Session`].
 //!
 //! Dropping a future is the only way to stop it. A leader's services therefore live inside the
-//! future that races against its lease, and each step that acts checks the lease again.
+//! future that races against its lease, and each step that acts checks the lease again. The one
+//! exception is the teardown of a new framework that has no task.
 
 mod baton;
 mod coalesced;

@@ -88,6 +88,18 @@ mod tests {
     }
 
     #[test]
+    fn giving_it_wakes_the_one_who_waits() {
+        let (baton, flag) = (Baton::default(), Arc::new(Flag::default()));
+        let waker = Waker::from(flag.clone());
+        let mut context = Context::from_waker(&waker);
+        let mut waiting = Box::pin(baton.take());
+        assert!(waiting.as_mut().poll(&mut context).is_pending());
+
+        baton.give();
+        assert!(flag.0.load(Ordering::Relaxed));
+    }
+
+    #[test]
     fn it_goes_to_the_first_and_wakes_the_second_if_that_is_canceled() {
         let (baton, flag) = (Baton::default(), Arc::new(Flag::default()));
         let waker = Waker::from(flag.clone());

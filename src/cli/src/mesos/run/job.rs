@@ -56,8 +56,12 @@ pub async fn run(
     service: Option<&Definition>,
     is_verbose: bool,
 ) -> Result<u8, Failure> {
-    let runner = Runner::new(Host::new(cluster).await?);
-    await_volumes(&runner, definition, service).await?;
+    let mut runner = Runner::new(Host::new(cluster).await?);
+    if definition.is_pinned() {
+        await_volumes(&runner, definition, service).await?;
+        // A host reads the master's address once, and its file may have changed during the wait.
+        runner = Runner::new(Host::new(runner.host.cluster()).await?);
+    }
 
     let mut signals = Signals::new()?;
     let has_warned = input::warn_if_present();
@@ -123,10 +127,6 @@ async fn await_volumes(
     definition: &Definition,
     service: Option<&Definition>,
 ) -> Result<(), Failure> {
-    if !definition.is_pinned() {
-        return Ok(());
-    }
-
     // The task would wait for a service's volume, and then keep a replica from starting.
     let lists = runner.lists(service.map(|one| &one.name)).await?;
     let is_own = |framework: &Framework| service.is_some_and(|one| one.name == framework.name);
