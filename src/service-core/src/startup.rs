@@ -45,7 +45,6 @@ pub struct Service {
     pub process: String,
 }
 
-#[expect(clippy::large_enum_variant, reason = "it is matched at once")]
 pub enum Decision<'a> {
     /// Replicas may run on these agents, which have not reregistered.
     Await(Vec<&'a Agent>),

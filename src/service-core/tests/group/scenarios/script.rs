@@ -189,7 +189,9 @@ impl Team {
     }
 
     pub fn end_any_task(&self, state: TaskState) {
-        self.change_any_task(|one| drop(one.change(state, None)));
+        self.change_any_task(|one| {
+            one.change(state, None);
+        });
     }
 
     pub fn crash_one(&self, program: &str) {
