@@ -74,7 +74,7 @@ def test_ended_children_and_the_tasks_of_a_pod_count(start_cluster, tmp_path, wi
     assert sum(entry["statistics"][f"cpus_{kind}_time_secs"] for kind in ("user", "system")) > 0.5
 
     hoard = "text=$(head -c 50000000 /dev/zero | tr '\\0' x); while sleep 1; do :; done"
-    launch_pod(batch, worker=SPIN, cache=hoard)
+    launch_pod(batch, worker=f"while test -e {done}; do :; done", cache=hoard)
 
     def measured():
         first = mesos.json("top")[0]
@@ -95,11 +95,9 @@ def test_ended_children_and_the_tasks_of_a_pod_count(start_cluster, tmp_path, wi
         (figures,) = (one["statistics"] for one in entries if one["executor_id"] != "parent")
         return figures["cpus_user_time_secs"] + figures["cpus_system_time_secs"]
 
-    # The pod's other group keeps its executor running.
-    launch_pod(batch, last="exec sleep 600")
     before = pod_seconds()
-    batch.scheduler.kill("worker")
-    batch.wait(["worker", "cache"])
+    done.unlink()
+    batch.finish(["worker"])
     assert pod_seconds() >= before
 
 
