@@ -106,6 +106,8 @@ def test_a_command_gets_the_variables_and_files_of_its_service_but_no_port(team,
     limited = f"{job} --time-limit 2s --grace-period 1m -- sh -c"
     assert "--time-limit" in team.mesos(limited, script, status=124)
     assert (team.directory / "saved").exists()
+    waiting = f"{job} --cpus 1000 --start-timeout 1s -- true"
+    assert "not launched within its --start-timeout" in team.mesos(waiting, status=125)
     assert "needs a COMMAND" in team.mesos(job, status=1)
     assert "no service 'wbe'" in runner.diff("wbe", status=2)
 

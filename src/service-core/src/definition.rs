@@ -63,6 +63,7 @@ pub struct Definition {
     pub unique: BTreeSet<String>,
     pub surge: Option<u16>,
     pub time_limit: Option<Duration>,
+    pub start_timeout: Option<Duration>,
     pub command: Vec<String>,
     pub image: Option<String>,
     pub containerizer: Containerizer,

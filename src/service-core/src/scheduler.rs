@@ -123,6 +123,8 @@ pub enum Report {
     Surplus(Task),
     /// The single task has reached its time limit, and is being killed.
     TimedOut,
+    /// The single task was not launched within its `start-timeout`, and never will be.
+    NotLaunched,
     /// The single task's agent is away.
     Unreachable(Task),
     /// It no longer counts. There is no status if its agent has been away for too long.
@@ -284,6 +286,7 @@ impl Scheduler {
             Input::Tick => {}
         }
         self.enforce_time_limit();
+        self.enforce_start_timeout();
         if self.is_subscribed {
             // This comes before REVIVE, so that the master reports existing tasks before it sends an offer.
             if now >= self.next_reconciliation {

@@ -216,6 +216,13 @@ pub static KEYS: &[Key] = &[
         }))
     },
     Key {
+        value_name: "DURATION",
+        help: "Give up if a single task has found no agent after this time",
+        ..Key::new("start-timeout", Form::Single(|to, text| {
+            store(&mut to.start_timeout, values::time_limit(text))
+        }))
+    },
+    Key {
         value_name: "CPUS",
         help: "CPUs for each task",
         default: Some("0.1"),

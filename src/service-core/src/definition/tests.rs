@@ -73,6 +73,7 @@ fn options_that_would_be_ignored_or_misread_are_refused() {
         ("--unique hostname", "only for a service"),
         ("--surge 2", "only for a service"),
         ("--name a --replicas 1 --time-limit 1s", "a single task"),
+        ("--name a --replicas 1 --start-timeout 1s", "a single task"),
         ("--unique rack:a", "such as rack"),
         ("--config-file a", "FILE:PATH"),
         ("--config-file a:/etc/", "file's name"),

@@ -85,12 +85,13 @@ fn companions(given: &BTreeSet<&str>, spelling: Spelling) -> Result<(), String> 
     Ok(())
 }
 
-/// Some options are only for a service, and one is only for a single task.
+/// Some options are only for a service, and some only for a single task.
 fn kind(definition: &Definition, spelling: Spelling) -> Result<(), String> {
     let (key, kind) = match definition.replicas {
         None if !definition.unique.is_empty() => ("unique", "a service, with --replicas"),
         None if definition.surge.is_some() => ("surge", "a service, with --replicas"),
         Some(_) if definition.time_limit.is_some() => ("time-limit", "a single task"),
+        Some(_) if definition.start_timeout.is_some() => ("start-timeout", "a single task"),
         _ => return Ok(()),
     };
     Err(format!("{} is only for {kind}", spelling.of(key)))

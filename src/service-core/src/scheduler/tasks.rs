@@ -270,6 +270,15 @@ impl Scheduler {
         }
     }
 
+    /// A launched task is left alone, because it may run although its status has not arrived.
+    pub(super) fn enforce_start_timeout(&mut self) {
+        let is_late = (self.definition().start_timeout).is_some_and(|limit| self.now >= limit);
+        if is_late && self.goal == Goal::Once && self.tasks.is_empty() {
+            self.goal = Goal::Stop;
+            self.report(Report::NotLaunched);
+        }
+    }
+
     fn single_task_is_gone(&mut self, status: &TaskStatus) {
         let Some(task) = self.tasks.get_mut(&status.task_id.value) else {
             return;

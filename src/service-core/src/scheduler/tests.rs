@@ -1,4 +1,4 @@
-//! When a KILL is repeated. The cases that need a cluster are in `tests/group/scenarios`.
+//! Rules of time. The cases that need a cluster are in `tests/group/scenarios`.
 
 use proto::mesos::v1::{AgentId, TaskId, TaskState};
 
@@ -47,5 +47,24 @@ fn a_kill_is_repeated_soon_if_it_was_lost_and_otherwise_after_the_grace_period()
 
         let heard = times_of_kills(goal, TaskState::TaskKilling);
         assert!(heard[1] - heard[0] >= 60, "{heard:?}");
+    }
+}
+
+#[test]
+fn a_start_timeout_ends_a_wait_for_an_offer_and_spares_a_launched_task() {
+    for tasks in [vec![], vec![Task::new("task", "agent")]] {
+        let is_waiting = tasks.is_empty();
+        let template = Template::new(&Definition::of("--name job --start-timeout 1m -- work"));
+        let start = Start {
+            tasks,
+            ..Start::default()
+        };
+        let mut scheduler = Scheduler::new(Goal::Once, template.into(), start, 1);
+        scheduler.handle(Duration::from_secs(59), Input::Subscribed);
+        assert!(!scheduler.is_finished());
+
+        let effects = scheduler.handle(Duration::from_secs(60), Input::Tick);
+        assert_eq!(scheduler.is_finished(), is_waiting);
+        assert!(!effects.iter().any(|one| matches!(one, Effect::Kill(_))));
     }
 }

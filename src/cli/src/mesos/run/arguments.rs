@@ -74,6 +74,9 @@ pub struct Arguments {
     /// Leave out that service's persistent volumes
     #[arg(long, requires = "from", help_heading = FILES)]
     no_persistent_volumes: bool,
+    /// Run the command in place of the entrypoint, although that service has 'args'
+    #[arg(long, requires = "from", conflicts_with = "args", help_heading = FILES)]
+    no_args: bool,
     /// Run all services of this TOML file or directory. SIGHUP reloads it
     #[arg(long, value_name = "PATH", help_heading = FILES)]
     pub file: Option<PathBuf>,
@@ -128,12 +131,29 @@ impl Arguments {
         let mut given = self.task.0.iter();
         let filled = given.try_for_each(|(key, word)| set(&mut builder, key, word.as_deref()));
 
-        filled
+        let definition = filled
             .and_then(|()| builder.finish_with(&config_files::read))
             .map_err(|invalid| match invalid {
                 Invalid::Incomplete(_) => Failure::new(format!("'mesos run' {invalid}")),
                 _ => Failure::new(invalid.to_string()),
-            })
+            })?;
+        if let Some(service) = service {
+            self.check_entrypoint(&definition, service)?;
+        }
+        Ok(definition)
+    }
+
+    /// An entrypoint may drop root's privileges, or be the server. Neither default is safe.
+    fn check_entrypoint(&self, job: &Definition, service: &Definition) -> Result<(), Failure> {
+        match (job.program(), self.no_args) {
+            (Some(_), false) if service.args => Err(Failure::new(format!(
+                "Service {} passes its command to the image's entrypoint. Add --args to do the \
+                 same, or --no-args to run the command without the entrypoint",
+                service.name
+            ))),
+            (None, true) => Err(Failure::new("With --no-args, COMMAND must name a program")),
+            _ => Ok(()),
+        }
     }
 
     fn command_length(&self) -> usize {
@@ -252,6 +272,29 @@ pub mod tests {
         let command = Arguments::augment_args(clap::Command::default());
         let arguments = Arguments::from_arg_matches(&command.get_matches_from(&words));
         arguments.unwrap().definition(&words, None).unwrap()
+    }
+
+    #[test]
+    fn a_command_like_a_service_with_args_must_choose_whether_it_uses_the_entrypoint() {
+        let program = |service: &str, line: &str| {
+            let service = definition(&format!("--image shop {service}"));
+            let line = format!("run --from files --service shop {line}");
+            let words = Vec::from_iter(line.split(' ').map(OsString::from));
+            let command = Arguments::augment_args(clap::Command::default());
+            let arguments = Arguments::from_arg_matches(&command.get_matches_from(&words));
+            let job = arguments.unwrap().definition(&words, Some(&service)).ok()?;
+            Some(job.program().unwrap_or("entrypoint").to_owned())
+        };
+        for (service, line, expected) in [
+            ("--args -- serve", "-- migrate", None),
+            ("--args -- serve", "--args -- migrate", Some("entrypoint")),
+            ("--args -- serve", "--no-args -- migrate", Some("migrate")),
+            ("--args -- serve", "-- --check", Some("entrypoint")),
+            ("--args -- serve", "--no-args -- --check", None),
+            ("-- serve", "-- migrate", Some("migrate")),
+        ] {
+            assert_eq!(program(service, line).as_deref(), expected, "{line}");
+        }
     }
 
     /// Each sample is a generated command line, the same as a file, and the version and hash that

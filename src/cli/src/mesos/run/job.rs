@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use mesos_sdk::v1::types::task_status::Reason;
 use mesos_sdk::v1::types::{TaskState, TaskStatus};
+use service_core::runner::host::Subscription as _;
 use service_core::runner::{Runner, Session};
 use service_core::{Definition, volume_claims};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::host::Host;
 use super::reporting::streams::Streams;
@@ -33,6 +34,7 @@ const TIMED_OUT: u8 = 124;
 const OUT_OF_MEMORY: u8 = 137;
 const BROKEN_PIPE: u8 = 141;
 
+const NOT_LAUNCHED: &str = "Error: the task was not launched within its --start-timeout";
 const AGENT_PASSWORD_HINT: &str = "To read output, the principal needs a password in the agent's \
     --http_credentials, and the ACL access_sandboxes. If that password differs from the master's, \
     put it under [agent] in the settings file, and omit --principal";
@@ -44,6 +46,7 @@ struct Job<'a> {
     streams: Streams,
     has_started: bool,
     has_timed_out: bool,
+    has_given_up: bool,
     is_framework_removed: bool,
     is_output_incomplete: bool,
     status: Option<Box<TaskStatus>>,
@@ -56,9 +59,15 @@ pub async fn run(
     service: Option<&Definition>,
     is_verbose: bool,
 ) -> Result<u8, Failure> {
+    let started = Instant::now();
     let mut runner = Runner::new(Host::new(cluster).await?);
     if definition.is_pinned() {
-        await_volumes(&runner, definition, service).await?;
+        let limit = definition.start_timeout.unwrap_or(Duration::MAX);
+        let Ok(result) = timeout(limit, await_volumes(&runner, definition, service)).await else {
+            note(NOT_LAUNCHED);
+            return Ok(NO_STATUS);
+        };
+        result?;
         // A host reads the master's address once, and its file may have changed during the wait.
         runner = Runner::new(Host::new(runner.host.cluster()).await?);
     }
@@ -68,7 +77,10 @@ pub async fn run(
     // No service can have this name.
     let name = format!("run:{}", definition.name);
     let framework = framework_info(&runner.host.cluster(), definition, name, FAILOVER_TIMEOUT)?;
-    let template = Template::new(definition).into();
+    let template = Template::new(&Definition {
+        start_timeout: (definition.start_timeout).map(|all| all.saturating_sub(started.elapsed())),
+        ..definition.clone()
+    });
     let mut job = Job {
         definition,
         is_verbose,
@@ -77,12 +89,13 @@ pub async fn run(
             None,
             framework,
             Goal::Once,
-            template,
+            template.into(),
             Start::default(),
         )?,
         streams: Streams::new(is_verbose),
         has_started: false,
         has_timed_out: false,
+        has_given_up: false,
         is_framework_removed: false,
         is_output_incomplete: false,
         status: None,
@@ -209,6 +222,7 @@ impl Job<'_> {
                 self.status = status;
             }
             Report::TimedOut => self.has_timed_out = true,
+            Report::NotLaunched => self.has_given_up = true,
             Report::StoredImage(task, cause) => note(&messages::stored_image(&task, &cause)),
             _ => {}
         }
@@ -234,6 +248,13 @@ impl Job<'_> {
     fn exit_status(&self) -> u8 {
         if self.is_framework_removed {
             note("Error: the framework was removed, which killed the task");
+            return NO_STATUS;
+        }
+        if self.has_given_up {
+            match self.session.subscription.cause_of_wait() {
+                Some(waiting) => note(&escaped(&format!("{NOT_LAUNCHED}: {}", waiting.cause))),
+                None => note(NOT_LAUNCHED),
+            }
             return NO_STATUS;
         }
         let Some(status) = &self.status else {

@@ -109,7 +109,7 @@ fn lines(log: &Log, report: Report, template: &Template) -> Vec<String> {
         Report::Unreachable(task) | Report::Ended(task, None) => {
             format!("{} is unreachable on {}", task.id, task.location())
         }
-        Report::TimedOut => return Vec::new(),
+        Report::TimedOut | Report::NotLaunched => return Vec::new(),
         Report::Ended(_, Some(status)) => return end(&status, template),
         Report::Backoff(delay) => format!("Waiting {}s before the next launch", delay.as_secs()),
         Report::Relaunching(task) => format!("{} did not start. Trying the stored image", task.id),
