@@ -1,15 +1,15 @@
-//! The operator's file: which port, and for HTTP which host name, leads to which service.
+//! The operator's file: which port, and for HTTP which host name and path, leads to which service.
+
+mod values;
 
 use std::fmt;
-use std::net::{Ipv4Addr, SocketAddr};
-use std::num::NonZero;
+use std::net::SocketAddr;
 
 use serde::Deserialize;
 use toml::Spanned;
 
-/// A larger value is probably a port's number, which would match no replica.
-const POSITIONS: usize = 64;
-const LONGEST_HOST: usize = 253;
+use self::values::StatusAddress;
+pub use self::values::{Host, Listen, Network, PathPrefix, PortChoice, Redirect};
 
 #[derive(Debug, thiserror::Error)]
 #[error("line {line}: {text}")]
@@ -18,19 +18,31 @@ pub struct Mistake {
     pub text: String,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
     /// The path of the operator's own sections for HAProxy.
     pub include: Option<String>,
+    /// Where the proxy answers requests for its status and its metrics.
+    pub status: Option<SocketAddr>,
+    /// The clients whose `X-Forwarded-*` headers are believed, besides 127.0.0.1.
+    pub trusted_proxies: Vec<Network>,
     pub routes: Vec<Route>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Route {
     pub listen: Listen,
     /// Makes it a route for HTTP.
     pub host: Option<Host>,
+    #[serde(default)]
+    pub path: PathPrefix,
+    /// The path of a PEM file. Makes it a route for HTTPS.
+    pub certificate: Option<String>,
+    /// The path of a PEM file, unless the certificate's file has the key.
+    pub private_key: Option<String>,
+    #[serde(default)]
+    pub redirect_to_https: Redirect,
     pub role: String,
     pub service: String,
     #[serde(default)]
@@ -39,34 +51,13 @@ pub struct Route {
     pub framework: Option<String>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
-#[serde(try_from = "Scalar")]
-pub struct Listen(pub SocketAddr);
-
-/// A host name in lower case. It has no character that HAProxy's syntax gives a meaning.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize)]
-#[serde(try_from = "String")]
-pub struct Host(String);
-
-/// One of a task's ports.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize)]
-#[serde(try_from = "Scalar")]
-pub enum PortChoice {
-    Position(usize),
-    Name(String),
-}
-
 #[derive(Deserialize)]
-#[serde(untagged, expecting = "expected a whole number or a string")]
-enum Scalar {
-    Number(i64),
-    Text(String),
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct Document {
     include: Option<String>,
+    status: Option<Spanned<StatusAddress>>,
+    #[serde(default)]
+    trusted_proxies: Vec<Network>,
     #[serde(default)]
     route: Vec<Spanned<Route>>,
 }
@@ -80,7 +71,7 @@ pub fn parse(text: &str) -> Result<File, Mistake> {
 
     let document: Document = toml::from_str(text).map_err(|error| {
         let offset = error.span().map_or(0, |span| span.start);
-        mistake(offset, error.message().replace(" field `", " key `"))
+        mistake(offset, explained(error.message()))
     })?;
 
     // After a failed checkout, a reload would otherwise close every port.
@@ -90,135 +81,117 @@ pub fn parse(text: &str) -> Result<File, Mistake> {
 
     for (index, spanned) in document.route.iter().enumerate() {
         let (route, offset) = (spanned.get_ref(), spanned.span().start);
-        if let Some(key) = route.empty_key() {
-            return Err(mistake(offset, format!("the route's '{key}' is empty")));
+        if let Some(text) = route.mistake() {
+            return Err(mistake(offset, text));
         }
 
+        let conflict = |at: usize, other: usize, rule: &str| {
+            let (port, line) = (route.listen.0.port(), line(other));
+            let text = format!("the route at line {line} also uses port {port}. {rule}");
+            Err(mistake(at, text))
+        };
         for earlier in &document.route[..index] {
             if let Some(rule) = route.conflict_with(earlier.get_ref()) {
-                let (port, line) = (route.listen.0.port(), line(earlier.span().start));
-                let text = format!("the route at line {line} also uses port {port}. {rule}");
-                return Err(mistake(offset, text));
+                return conflict(offset, earlier.span().start, rule);
             }
+        }
+        if let Some(status) = &document.status
+            && overlap(status.get_ref().0, route.listen.0)
+        {
+            return conflict(status.span().start, offset, "Give 'status' its own port");
         }
     }
 
     Ok(File {
         include: document.include,
+        status: document.status.map(|status| status.into_inner().0),
+        trusted_proxies: document.trusted_proxies,
         routes: Vec::from_iter(document.route.into_iter().map(Spanned::into_inner)),
     })
 }
 
+/// In TOML, a key that is appended to the file belongs to the last route.
+fn explained(message: &str) -> String {
+    let is_unknown = |key: &&str| message.starts_with(&format!("unknown field `{key}`"));
+    let mut own_keys = ["include", "status", "trusted-proxies"].into_iter();
+    match own_keys.find(is_unknown) {
+        Some(key) => format!("'{key}' must come before the first [[route]]"),
+        None => message.replace(" field `", " key `"),
+    }
+}
+
+/// Whether one socket would keep the other from being opened.
+pub fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
+    let is_wide = one.ip().is_unspecified() || other.ip().is_unspecified();
+    one == other || one.port() == other.port() && is_wide
+}
+
 impl Route {
-    fn empty_key(&self) -> Option<&'static str> {
+    fn mistake(&self) -> Option<String> {
         let values = [
             ("role", Some(&self.role)),
             ("service", Some(&self.service)),
             ("framework", self.framework.as_ref()),
+            ("certificate", self.certificate.as_ref()),
+            ("private-key", self.private_key.as_ref()),
         ];
         let is_empty = |value: Option<&String>| value.is_some_and(String::is_empty);
-        let empty = values.into_iter().find(|(_, value)| is_empty(*value));
-        empty.map(|(key, _)| key)
+        if let Some((key, _)) = values.into_iter().find(|(_, value)| is_empty(*value)) {
+            return Some(format!("the route's '{key}' is empty"));
+        }
+
+        let (has_tls, redirects) = (self.has_tls(), self.redirect_to_https.0.is_some());
+        let for_http = [
+            ("path", !self.path.is_root()),
+            ("certificate", has_tls),
+            ("redirect-to-https", redirects),
+        ];
+        if self.host.is_none()
+            && let Some((key, _)) = for_http.into_iter().find(|(_, is_set)| *is_set)
+        {
+            return Some(format!("'{key}' needs a 'host', which can be \"*\""));
+        }
+        if self.private_key.is_some() && !has_tls {
+            return Some("'private-key' needs a 'certificate'".to_owned());
+        }
+        let text = "'redirect-to-https' belongs to the route for HTTP, which has no 'certificate'";
+        (has_tls && redirects).then(|| text.to_owned())
+    }
+
+    pub fn has_tls(&self) -> bool {
+        self.certificate.is_some()
     }
 
     /// The rule that forbids having both routes.
     fn conflict_with(&self, other: &Route) -> Option<&'static str> {
-        let (own, others) = (self.listen.0, other.listen.0);
-        if own.port() != others.port() {
-            return None;
-        }
-        if own != others {
-            let overlaps = own.ip().is_unspecified() || others.ip().is_unspecified();
+        if self.listen != other.listen {
+            let overlaps = overlap(self.listen.0, other.listen.0);
             return overlaps.then_some("Give both the same 'listen', or each its own address");
         }
-        let are_distinct = self.host.is_some() && other.host.is_some() && self.host != other.host;
-        (!are_distinct).then_some("Routes that share a port must each have another 'host'")
+
+        let is_same_host = self.host == other.host;
+        if self.host.is_none() || other.host.is_none() || is_same_host && self.path == other.path {
+            return Some("Routes that share a port must each have another 'host' or 'path'");
+        }
+        if self.has_tls() != other.has_tls() {
+            return Some("Either all routes of a port have a 'certificate', or none");
+        }
+        let is_same_certificate =
+            self.certificate == other.certificate && self.private_key == other.private_key;
+        (is_same_host && !is_same_certificate)
+            .then_some("The routes of one 'host' need the same 'certificate' and 'private-key'")
     }
 }
 
-/// As the log names it: `web (shop.example.com:8080)`.
+/// As the log names it: `web (shop.example.com:8080/api)`.
 impl fmt::Display for Route {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (service, address) = (&self.service, self.listen.0);
+        let (service, address, path) = (&self.service, self.listen.0, &self.path);
         match (&self.host, address.ip().is_unspecified()) {
-            (Some(host), true) => write!(f, "{service} ({host}:{})", address.port()),
-            (Some(host), false) => write!(f, "{service} ({host} on {address})"),
+            (Some(host), true) => write!(f, "{service} ({host}:{}{path})", address.port()),
+            (Some(host), false) => write!(f, "{service} ({host}{path} on {address})"),
             (None, true) => write!(f, "{service} (port {})", address.port()),
             (None, false) => write!(f, "{service} ({address})"),
-        }
-    }
-}
-
-impl From<Scalar> for String {
-    fn from(scalar: Scalar) -> Self {
-        match scalar {
-            Scalar::Number(number) => number.to_string(),
-            Scalar::Text(text) => text,
-        }
-    }
-}
-
-impl TryFrom<Scalar> for Listen {
-    type Error = &'static str;
-
-    fn try_from(scalar: Scalar) -> Result<Self, Self::Error> {
-        let text = String::from(scalar);
-        let on_all = |port: NonZero<u16>| (Ipv4Addr::UNSPECIFIED, port.get()).into();
-        let address = text.parse().map(on_all).or_else(|_| text.parse());
-        match address.ok().filter(|one: &SocketAddr| one.port() != 0) {
-            Some(address) => Ok(Self(address)),
-            None => Err("'listen' must be a port from 1 to 65535, or \"IP:PORT\""),
-        }
-    }
-}
-
-impl TryFrom<String> for Host {
-    type Error = &'static str;
-
-    fn try_from(text: String) -> Result<Self, Self::Error> {
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
-        // HAProxy would take a leading hyphen for an option.
-        let is_label = |label: &str| {
-            !label.is_empty() && !label.starts_with('-') && label.bytes().all(is_allowed)
-        };
-        match text.len() <= LONGEST_HOST && text.split('.').all(is_label) {
-            true => Ok(Self(text.to_ascii_lowercase())),
-            false => Err("'host' must be one host name, without a port, a path or a wildcard"),
-        }
-    }
-}
-
-impl fmt::Display for Host {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl Default for PortChoice {
-    fn default() -> Self {
-        Self::Position(0)
-    }
-}
-
-impl TryFrom<Scalar> for PortChoice {
-    type Error = &'static str;
-
-    fn try_from(scalar: Scalar) -> Result<Self, Self::Error> {
-        let text = String::from(scalar);
-        match text.parse() {
-            Ok(POSITIONS..) => Err("'port' is a position from 0, or a name such as \"8000/tcp\""),
-            Ok(position) => Ok(Self::Position(position)),
-            Err(_) if !text.is_empty() && !text.starts_with('-') => Ok(Self::Name(text)),
-            Err(_) => Err("'port' must be a name, or a position from 0"),
-        }
-    }
-}
-
-impl fmt::Display for PortChoice {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Position(position) => write!(f, "at position {position}"),
-            Self::Name(name) => write!(f, "named '{name}'"),
         }
     }
 }

@@ -21,7 +21,7 @@ fn a_mistake_is_named_with_its_line() {
         (&[""], "line 1: missing key `listen`"),
         (&["listen = 0"], "line 2: 'listen' must be"),
         (&["listen = 65536"], "line 2: 'listen' must be"),
-        (&["listen = 80\nhost = '*.a'"], "line 3: 'host' must be"),
+        (&["listen = 80\nhost = 'a.*'"], "line 3: 'host' must be"),
         (&["listen = 80\nport = -1"], "line 3: 'port' must be"),
         (&["listen = 80\nframework = ''"], "line 1: the route's"),
         (&[http, "listen = 80"], "line 6: the route at line 1"),
@@ -35,6 +35,42 @@ fn a_mistake_is_named_with_its_line() {
 
     let mistake = parse("[[routes]]").unwrap_err().to_string();
     assert!(mistake.starts_with("line 1: unknown key `routes`"));
+}
+
+#[test]
+fn a_key_for_a_public_site_is_refused_where_it_would_have_no_effect() {
+    let site = |keys: &str| format!("listen = 443\nhost = 'a'\n{keys}");
+    let tls = site("certificate = 'a.pem'");
+    let cases: [(&[&str], &str); 10] = [
+        (&["listen = 80\npath = '/a'"], "'path' needs a 'host'"),
+        (&["listen = 80\ncertificate = 'a'"], "needs a 'host'"),
+        (&[&site("path = 'api'")], "'path' must be"),
+        (&[&site("path = '/api/*'")], "'path' must be"),
+        (&[&site("private-key = 'a'")], "needs a 'certificate'"),
+        (&[&format!("{tls}\nredirect-to-https = true")], "belongs"),
+        (&[&site("path = '/a'"), &site("path = '/a/'")], "another"),
+        (&[&tls, &site("path = '/a'")], "Either all routes"),
+        (&[&tls, &site("path = '/a'\ncertificate = 'b'")], "the same"),
+        (&[&site("status = 9000")], "before the first [[route]]"),
+    ];
+    for (routes, part) in cases {
+        let mistake = parse(&file(routes)).unwrap_err().to_string();
+        assert!(mistake.contains(part), "{mistake}");
+    }
+}
+
+#[test]
+fn the_status_is_local_unless_an_address_is_given() {
+    let status = |line| parse(&format!("{line}\n{}", file(&["listen = 80"]))).map(|f| f.status);
+    assert_eq!(status("").unwrap(), None);
+    assert_eq!(status("status = 81").unwrap(), "127.0.0.1:81".parse().ok());
+    assert_eq!(
+        status("status = '[::]:81'").unwrap(),
+        "[::]:81".parse().ok()
+    );
+    assert!(status("status = 80").is_err());
+    assert!(status("trusted-proxies = ['10.0.0.0/8', '::1']").is_ok());
+    assert!(status("trusted-proxies = ['10.0.0.0/33']").is_err());
 }
 
 #[test]
