@@ -74,6 +74,20 @@ def test_docker_keeps_the_user_of_the_image_and_gets_further_options(start):
     assert mesos(f"{tool} {options} -- sh -c", script) == "1234\nshop\n"
 
 
+def test_a_docker_container_names_its_task_and_its_service(start):
+    mesos = start()
+    command = f"run {DOCKER} --name web --replicas 1 --disk 10 -- sleep 600"
+    with mesos.running(command) as (_, sees):
+        sees("1/1")
+        (task,) = mesos.json("task list")
+        (container,) = dockerd.names(f"--filter=label=MESOS_TASK_ID={task['id']}")
+        config = json.loads(dockerd.docker("inspect", container))[0]["Config"]
+        assert config["Labels"]["mesos.service"] == "web"
+        assert f"MESOS_TASK_ID={task['id']}" in config["Env"]
+        assert task["resources"]["disk"] == 10
+        mesos("framework teardown web --yes")
+
+
 @pytest.mark.parametrize("containerizer", CONTAINERS)
 def test_a_configuration_file_is_read_only_at_its_path(start, tmp_path, containerizer):
     mesos = start()

@@ -13,10 +13,10 @@ use serde_json::Value;
 use super::Definition;
 use super::sites::{Site, Sites};
 
-pub const SCALARS: [&str; 3] = ["cpus", "mem", "gpus"];
+pub const SCALARS: [&str; 4] = ["cpus", "mem", "disk", "gpus"];
 
 /// The amounts of [`SCALARS`].
-pub type Size = [f64; 3];
+pub type Size = [f64; 4];
 
 /// The agents that are active or deactivated, by ID. Silent and drained agents are missing.
 pub type Agents = BTreeMap<String, Capacity>;
@@ -34,6 +34,8 @@ pub struct Capacity {
     pub free: Size,
     /// How much the role must release before it is within its quota.
     pub over_quota: Size,
+    /// The size of the task's persistent volumes.
+    pub volumes: Size,
     pub free_ports: u64,
     /// Those of the task's fixed ports that are in use.
     pub taken_ports: BTreeSet<u64>,
@@ -55,6 +57,11 @@ impl Capacity {
             .then_some(usize::from(self.taken_ports.is_empty()));
         let limits = by_scalars.chain(by_ports).chain(by_fixed_ports);
         limits.min().unwrap_or(0)
+    }
+
+    /// A task's size without its persistent volumes, which give no room when it ends.
+    pub fn released(&self, listed: Size) -> Size {
+        std::array::from_fn(|index| (listed[index] - self.volumes[index]).max(0.0))
     }
 
     /// The room after a task with this size and these ports has ended.
@@ -108,10 +115,11 @@ struct ListedAgent {
     resources: Amounts,
     unreserved_resources: Amounts,
     used_resources: Amounts,
-    /// This and the next two lack the roles that the principal may not view.
+    /// This and the next three lack the roles that the principal may not view.
     reserved_resources: BTreeMap<String, Amounts>,
     reserved_resources_full: BTreeMap<String, Vec<ListedResource>>,
-    used_resources_full: UsedReservations,
+    unreserved_resources_full: Distinct,
+    used_resources_full: Distinct,
 }
 
 /// The little that matters of a `Resource`. As JSON trees, a large cluster's would take a gigabyte.
@@ -122,7 +130,8 @@ struct ListedResource {
     scalar: Scalar,
     /// The last one is in force.
     reservations: Vec<Reservation>,
-    disk: Disk,
+    /// Only a persistent volume, or a disk other than that of the sandboxes, has one.
+    disk: Option<Disk>,
 }
 
 #[derive(Default, Deserialize)]
@@ -148,15 +157,15 @@ struct Persistence {
     id: String,
 }
 
-/// The used resources that are reserved.
+/// The resources that an agent's totals do not describe: reservations, volumes and further disks.
 #[derive(Default, Deserialize)]
 #[serde(from = "Vec<ListedResource>")]
-struct UsedReservations(Box<[ListedResource]>);
+struct Distinct(Box<[ListedResource]>);
 
-impl From<Vec<ListedResource>> for UsedReservations {
-    fn from(mut used: Vec<ListedResource>) -> Self {
-        used.retain(|resource| !resource.reservations.is_empty());
-        Self(used.into())
+impl From<Vec<ListedResource>> for Distinct {
+    fn from(mut listed: Vec<ListedResource>) -> Self {
+        listed.retain(|resource| !resource.reservations.is_empty() || resource.disk.is_some());
+        Self(listed.into())
     }
 }
 
@@ -218,9 +227,9 @@ impl ListedAgent {
         let fixed_ports = definition.fixed_ports().into_iter().map(u64::from);
         let has_ports = count(&ports) >= definition.port_requests().len() as u64
             && fixed_ports.clone().all(|port| contains(&ports, port));
-        let has_volumes = definition
-            .persistence_ids()
-            .all(|id| self.has_volume(id, role));
+        let volumes = definition.persistence_ids().map(|id| self.volume(id, role));
+        let volumes: Vec<_> = volumes.collect();
+        let has_volumes = volumes.iter().all(Option::is_some);
 
         Capacity {
             hostname: self.hostname.clone(),
@@ -230,6 +239,7 @@ impl ListedAgent {
             has_gpus: amount(&self.resources, "gpus") > 0.0,
             free: SCALARS.map(|name| self.free(name, definition, roles.allowance(role, name))),
             over_quota: SCALARS.map(|name| (-roles.allowance(role, name)).max(0.0)),
+            volumes: SCALARS.map(|name| sum(volumes.iter().flatten().copied(), name)),
             free_ports: count(&ports).saturating_sub(count(&used_ports)),
             taken_ports: fixed_ports
                 .filter(|port| contains(&used_ports, *port))
@@ -237,21 +247,24 @@ impl ListedAgent {
         }
     }
 
-    fn has_volume(&self, id: &str, role: &str) -> bool {
-        let reserved = self.reserved_resources_full.get(role).into_iter().flatten();
-        let mut volumes = reserved.filter_map(|resource| resource.disk.persistence.as_ref());
-        volumes.any(|volume| volume.id == id)
+    fn volume(&self, id: &str, role: &str) -> Option<&ListedResource> {
+        let mut reserved = self.reserved_resources_full.get(role)?.iter();
+        reserved.find(|resource| {
+            let mut volumes = resource.disk.iter().flat_map(|disk| &disk.persistence);
+            volumes.any(|volume| volume.id == id)
+        })
     }
 
     fn free(&self, name: &str, definition: &Definition, allowance: f64) -> f64 {
         let mut unreserved =
             amount(&self.unreserved_resources, name) - amount(&self.used_resources, name);
+        unreserved -= self.idle_disks(name, None);
         let mut reserved = 0.0;
         for (owner, total) in &self.reserved_resources {
-            let used = self.used_of_reservation(name, owner);
+            let used = sum(self.used_of(Some(owner)), name);
             unreserved += used;
             if definition.usable().includes_reservation(owner) {
-                reserved += amount(total, name) - used;
+                reserved += amount(total, name) - used - self.idle_disks(name, Some(owner));
             }
         }
 
@@ -259,12 +272,26 @@ impl ListedAgent {
         reserved + unreserved.min(allowance).max(0.0)
     }
 
-    fn used_of_reservation(&self, name: &str, owner: &str) -> f64 {
-        (self.used_resources_full.0.iter())
-            .filter(|used| used.name == name && owner_of(used) == Some(owner))
-            .filter_map(|used| used.scalar.value)
-            .sum()
+    fn used_of(&self, owner: Option<&str>) -> impl Iterator<Item = &ListedResource> {
+        let used = self.used_resources_full.0.iter();
+        used.filter(move |used| owner_of(used) == owner)
     }
+
+    /// The unused volumes and further disks. The totals include them, but no sandbox can use them.
+    fn idle_disks(&self, name: &str, owner: Option<&str>) -> f64 {
+        let all = match owner {
+            Some(owner) => (self.reserved_resources_full.get(owner)).map_or(&[][..], Vec::as_slice),
+            None => &self.unreserved_resources_full.0,
+        };
+        let is_disk = |resource: &&ListedResource| resource.disk.is_some();
+        let used = sum(self.used_of(owner).filter(is_disk), name);
+        (sum(all.iter().filter(is_disk), name) - used).max(0.0)
+    }
+}
+
+fn sum<'a>(resources: impl Iterator<Item = &'a ListedResource>, name: &str) -> f64 {
+    let named = resources.filter(|resource| resource.name == name);
+    named.filter_map(|resource| resource.scalar.value).sum()
 }
 
 fn owner_of(resource: &ListedResource) -> Option<&str> {
@@ -351,5 +378,36 @@ mod tests {
         let definition = Definition::of("--cpus 1 --role over -- serve");
         let room = &of_agents(&agents, &roles, &definition)["a"];
         assert_eq!(room.without(definition.size(), &[]).slots(&definition), 0);
+    }
+
+    #[test]
+    fn volumes_and_further_disks_are_no_room_for_a_sandbox() {
+        let volume = |id, size| {
+            json!({"name": "disk", "scalar": {"value": size}, "reservations": [{"role": "db"}],
+                "disk": {"persistence": {"id": id}}})
+        };
+        let mount = json!({"name": "disk", "scalar": {"value": 5000}, "disk": {"source": {}}});
+        let agents = json!({"slaves": [{
+            "id": "a", "active": true,
+            "unreserved_resources": {"cpus": 9, "mem": 9000, "disk": 5300},
+            "unreserved_resources_full": [mount],
+            "reserved_resources": {"db": {"disk": 3200}},
+            "reserved_resources_full": {"db": [volume("busy", 1000), volume("idle", 2000)]},
+            "used_resources": {"disk": 1100},
+            "used_resources_full": [volume("busy", 1000)],
+        }]});
+        let agents = serde_json::from_value(agents).unwrap();
+        let room = |words: &str| {
+            let definition = Definition::of(&format!("--disk 100 {words}"));
+            let mut rooms = of_agents(&agents, &ListedRoles::default(), &definition);
+            (rooms.remove("a").unwrap(), definition)
+        };
+
+        let (unreserved, definition) = room("");
+        assert_eq!(unreserved.slots(&definition), 2);
+        let (reserved, definition) = room("--role db -v busy:/data");
+        assert_eq!(reserved.slots(&definition), 4);
+        let released = reserved.released([0.0, 0.0, 1100.0, 0.0]);
+        assert_eq!(reserved.without(released, &[]).slots(&definition), 5);
     }
 }

@@ -78,6 +78,8 @@ pub struct Definition {
     pub cpus: f64,
     /// In megabytes.
     pub mem: f64,
+    /// In megabytes.
+    pub disk: Option<f64>,
     pub gpus: Option<u16>,
     pub on: Vec<Constraint>,
     pub grace_period: Option<Duration>,
@@ -126,7 +128,8 @@ impl Definition {
     }
 
     pub fn size(&self) -> Size {
-        [self.cpus, self.mem, self.gpus.map_or(0.0, f64::from)]
+        let gpus = self.gpus.map_or(0.0, f64::from);
+        [self.cpus, self.mem, self.disk.unwrap_or(0.0), gpus]
     }
 
     /// The container's own network. `None` if it uses the agent's.

@@ -77,7 +77,6 @@ impl Template {
         let definition = &self.definition;
         let ports = ports_of(&resources);
         let mappings = allocation::mappings(definition, &ports);
-        let endpoint = endpoint::variables(definition, &offer.hostname, &mappings);
         let id = match definition.replicas {
             Some(_) => format!(
                 "{}.{}-{:012x}",
@@ -88,13 +87,19 @@ impl Template {
             None => format!("{}.{:012x}", self.definition.name, random >> 16),
         };
 
+        let mut variables = endpoint::variables(definition, &offer.hostname, &mappings);
+        if definition.containerizer == Containerizer::Docker {
+            variables.insert(container::TASK_ID.to_owned(), id.clone());
+        }
+        let container = container::info(definition, &id, &mappings, source);
+
         TaskInfo {
             name: self.definition.name.clone(),
             task_id: TaskId { value: id },
             agent_id: offer.agent_id.clone(),
             resources,
-            command: Some(self.command(endpoint)),
-            container: container::info(definition, &mappings, source),
+            command: Some(self.command(variables)),
+            container,
             health_check: self.health_check(&mappings),
             max_completion_time: self.hard_time_limit().map(duration_info),
             discovery: definition.discovery.then(|| self.discovery(&mappings)),
@@ -171,7 +176,7 @@ impl Template {
         }
     }
 
-    fn command(&self, endpoint: BTreeMap<String, String>) -> CommandInfo {
+    fn command(&self, variables: BTreeMap<String, String>) -> CommandInfo {
         // Without a program, the agent passes the arguments to the image's entrypoint.
         let (program, arguments) = match (self.definition.program(), self.definition.containerizer)
         {
@@ -188,7 +193,7 @@ impl Template {
             value: program.map(str::to_owned),
             uris: downloads.chain(files).collect(),
             arguments: arguments.to_vec(),
-            environment: Some(self.environment(endpoint)),
+            environment: Some(self.environment(variables)),
             ..CommandInfo::default()
         }
     }

@@ -99,6 +99,7 @@ impl Builder {
             config_file: service.config_file.clone(),
             cpus: service.cpus,
             mem: service.mem,
+            disk: service.disk,
             gpus: service.gpus,
             on: service.on.clone(),
             grace_period: service.grace_period,

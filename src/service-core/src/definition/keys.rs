@@ -235,6 +235,11 @@ pub static KEYS: &[Key] = &[
         ..Key::new("mem", Form::Single(|to, text| store(&mut to.mem, values::megabytes(text))))
     },
     Key {
+        value_name: "SIZE",
+        help: "Disk space for each task's sandbox, in MB or with a unit such as 2GB",
+        ..Key::new("disk", Form::Single(|to, text| store(&mut to.disk, values::megabytes(text))))
+    },
+    Key {
         value_name: "COUNT",
         help: "GPUs for each task",
         ..Key::new("gpus", Form::Single(|to, text| {

@@ -59,6 +59,7 @@ pub fn labels(definition: &Definition) -> Vec<Label> {
             "uri",
             json!((!definition.uri.is_empty()).then_some(&definition.uri)),
         ),
+        ("disk", json!(definition.disk)),
         ("gpus", json!(definition.gpus)),
         ("on", json!(has_constraints.then_some(constraints))),
         (
@@ -167,6 +168,8 @@ mod tests {
         for (words, is_new) in [
             ("--replicas 5", false),
             ("--uri /a", true),
+            ("--disk 1GB", true),
+            ("--disk 1024", false),
             ("--gpus 1", true),
             ("--on a --on b", true),
             ("--on b --on a", false),

@@ -202,7 +202,8 @@ impl Scheduler {
                 requests.map(|fixed| fixed.map_or(0, u64::from)).collect()
             }
         };
-        room.without(task.size.unwrap_or(definition.size()), &ports)
+        let size = task.size.map(|listed| room.released(listed));
+        room.without(size.unwrap_or(definition.size()), &ports)
     }
 }
 

@@ -11,15 +11,19 @@ use super::allocation::{Mapping, sandbox_name};
 use crate::definition::{Containerizer, Definition, Mount, Source};
 use crate::pulls::ImageSource;
 
+/// The Docker label and the variable by which log collectors know a task, as under Marathon.
+pub const TASK_ID: &str = "MESOS_TASK_ID";
+
 /// `None` if the task needs nothing of its container.
 pub fn info(
     definition: &Definition,
+    task_id: &str,
     ports: &[Mapping],
     source: &ImageSource,
 ) -> Option<ContainerInfo> {
     let asks_registry = *source == ImageSource::Registry;
     let mut info = match definition.containerizer {
-        Containerizer::Docker => for_docker(definition, ports, asks_registry),
+        Containerizer::Docker => for_docker(definition, task_id, ports, asks_registry),
         Containerizer::Mesos => for_mesos(definition, ports, asks_registry),
     };
 
@@ -77,7 +81,12 @@ fn for_mesos(definition: &Definition, ports: &[Mapping], asks_registry: bool) ->
     }
 }
 
-fn for_docker(definition: &Definition, ports: &[Mapping], asks_registry: bool) -> ContainerInfo {
+fn for_docker(
+    definition: &Definition,
+    task_id: &str,
+    ports: &[Mapping],
+    asks_registry: bool,
+) -> ContainerInfo {
     let (network, network_info) = match definition.network() {
         None => (Network::Host, None),
         Some("bridge") => (Network::Bridge, None),
@@ -98,7 +107,7 @@ fn for_docker(definition: &Definition, ports: &[Mapping], asks_registry: bool) -
             image: definition.image.clone().unwrap_or_default(),
             network: Some(network.into()),
             port_mappings: port_mappings.collect(),
-            parameters: parameters(definition),
+            parameters: parameters(definition, task_id),
             privileged: definition.privileged.then_some(true),
             force_pull_image: asks_registry.then_some(true),
             ..DockerInfo::default()
@@ -108,7 +117,9 @@ fn for_docker(definition: &Definition, ports: &[Mapping], asks_registry: bool) -
     }
 }
 
-fn parameters(definition: &Definition) -> Vec<Parameter> {
+fn parameters(definition: &Definition, task_id: &str) -> Vec<Parameter> {
+    let task_label = format!("{TASK_ID}={task_id}");
+    let service_label = format!("{}={}", outcomes::service::LABEL, definition.name);
     let has_secrets = !definition.env_secret.is_empty();
     let own = [
         // Docker ignores the framework's user, and would pass the program to the entrypoint.
@@ -118,6 +129,8 @@ fn parameters(definition: &Definition) -> Vec<Parameter> {
             stout::mesos_run::SECRETS_GUARD,
             has_secrets.then_some("true"),
         ),
+        ("label", Some(&task_label)),
+        ("label", definition.replicas.and(Some(&service_label))),
     ];
     let own = own
         .into_iter()

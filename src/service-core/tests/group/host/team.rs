@@ -178,7 +178,7 @@ impl Team {
 fn inherited(replica: &Replica) -> Task {
     let mut task = Task::new(&replica.id, &replica.agent.to_string());
     task.hostname = Some(hostname(replica.agent));
-    task.size = Some([0.1, REPLICA_MEMORY, 0.0]);
+    task.size = Some([0.1, REPLICA_MEMORY, 0.0, 0.0]);
     task.ports = ports_of(&replica.task.resources);
     let count = replica
         .labels()
