@@ -1,6 +1,9 @@
 """`mesos-local` starts whatever an earlier run left, and says why when it cannot."""
 
+import contextlib
+import fcntl
 import json
+import os
 import shutil
 import signal
 import socket
@@ -90,6 +93,20 @@ def test_a_second_cluster_in_the_same_directory_is_refused(local):  # noqa: F811
     assert second.process.wait(60) == 1
     assert "Another mesos-local is running" in second.log()
     run_task(first)
+
+
+def test_a_cluster_that_stops_keeps_its_directory_until_its_log_is_closed(local, temporary):  # noqa: F811
+    """Otherwise an immediate successor finds the log locked, and moves the cluster's state aside."""
+    cluster = local()
+    directory = os.open(temporary / "mesos/work", os.O_RDONLY)
+    cluster.signal(signal.SIGTERM)
+    fcntl.flock(directory, fcntl.LOCK_EX)
+    descriptors = []
+    # The descriptors of a process that has ended are only for root to list.
+    with contextlib.suppress(PermissionError):
+        descriptors = os.listdir(f"/proc/{cluster.process.pid}/fd")
+    os.close(directory)
+    assert descriptors == []
 
 
 @pytest.mark.extra

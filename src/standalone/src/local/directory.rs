@@ -67,11 +67,10 @@ pub fn cgroups_root(directory: &str) -> String {
     format!("mesos-local-{hash:08x}")
 }
 
-/// A work directory that no other cluster uses.
+/// A work directory that no other cluster uses while this process lives.
 pub struct Directory {
     path: PathBuf,
     had_state: bool,
-    _lock: File,
 }
 
 impl Directory {
@@ -84,11 +83,10 @@ impl Directory {
             // A file system without locks is used all the same.
             if !matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
                 let had_state = STATE.iter().any(|part| path.join(part).exists());
-                return Ok(Self {
-                    path,
-                    had_state,
-                    _lock: lock,
-                });
+                // The master's port and its log stay open until the process has ended. A successor
+                // that got the lock earlier would fail, or move the cluster's state aside.
+                std::mem::forget(lock);
+                return Ok(Self { path, had_state });
             }
             std::thread::sleep(LOCK_PAUSE);
         }
