@@ -42,6 +42,8 @@ class GpuAgent:
     def __init__(self, agent: Any) -> None:
         self.agent = agent
         self.batch = Batch(agent.master, "gpus", capabilities=MULTI + capabilities("GPU_RESOURCES"))
+        self.pod = "pod"
+        self.pod_tasks: list[str] = []
 
     def run(self, name: str, operation: Callable[[Json], Json]) -> None:
         self.batch.accept(lambda offer: [operation(offer)])
@@ -56,8 +58,12 @@ class GpuAgent:
         self.run(name, launch)
 
     def start_in_pod(self, name: str, gpus: int, command: Json | None = None, **more: Any) -> None:
-        """A task group of one task. All share one default executor."""
-        executor = {"executor_id": {"value": "pod"}, "framework_id": {"value": self.batch.scheduler.framework_id}, "type": "DEFAULT"}
+        """A task group of one task. Those that run together share one default executor."""
+        # An executor ends after its last task, and the agent drops a group that it still gets.
+        if self.pod_tasks and all(self.batch.states(task)[-1] in ENDED for task in self.pod_tasks):
+            self.pod = f"pod-of-{name}"
+        self.pod_tasks.append(name)
+        executor = {"executor_id": {"value": self.pod}, "framework_id": {"value": self.batch.scheduler.framework_id}, "type": "DEFAULT"}
 
         def launch(offer: Json) -> Json:
             group = {"tasks": [with_gpus(command_task(name, offer, command or serve(name), **more), gpus)]}
