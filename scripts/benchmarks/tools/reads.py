@@ -23,10 +23,12 @@ from .cost import measure, resident_megabytes
 #: The proxy reads all tasks again once a minute.
 PROXY_SECONDS = int(os.environ.get("BENCH_SECONDS", "65"))
 TASK_SHOW = "task show {task}"
+#: Only our master lets an operator kill a task.
+TASK_KILL = "task kill {task} --plan"
 COMMANDS = [
     TASK_SHOW,
     "task show {task:.40}",
-    "task kill {task} --plan",
+    TASK_KILL,
     "service show {service}@{framework}",
     "service show own --wait",
     "agent show {agent}",
@@ -97,6 +99,8 @@ def reads(side: str, size: Size, directory: pathlib.Path) -> dict[str, float]:
         link = cleanup.enter_context(SlowLink(master.port))
         print(f"  {'':36}{'seconds':>9}{'MB read':>9}{'peak MB':>9}{'master CPU':>12}")
         for command in COMMANDS:
+            if command == TASK_KILL and side == "upstream":
+                continue
             words = command.format(**fields)
             # The proxy that counts is slow, so the time is that of a second run.
             before = link.transferred
