@@ -157,6 +157,7 @@ impl ClusterState {
             subscribed: one.state == FrameworkState::Active,
             completed: one.state == FrameworkState::Completed,
             declared_replicas: declared::framework_replicas(one.labels.iter().map(Label::pair)),
+            is_per_host: declared::is_per_host(one.labels.iter().map(Label::pair)),
             declared_at: one.registered_time.max(one.reregistered_time),
             versions: Versions::read(one.labels.iter().map(Label::pair)),
             runner: Runner::read(

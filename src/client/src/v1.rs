@@ -53,9 +53,13 @@ impl Server {
 
     /// GET_TASKS of a master or an agent.
     pub async fn explained_tasks(&self) -> Result<Vec<Task>, Failure> {
-        Ok(flatten(
-            self.query::<Parts>(Read::GetTasks).await?.get_tasks,
-        ))
+        self.explained_tasks_in(Scope::default()).await
+    }
+
+    /// At least the tasks in this scope.
+    pub async fn explained_tasks_in(&self, scope: Scope<'_>) -> Result<Vec<Task>, Failure> {
+        let parts: Parts = self.query(Read::GetTasksIn(scope)).await?;
+        Ok(flatten(parts.get_tasks))
     }
 }
 

@@ -5,6 +5,7 @@
 //! | a task | `mesos.job=true` | The task is meant to end, and is no replica. |
 //! | a task | `mesos.service.replicas=N` | The task's service wants N replicas. |
 //! | a framework | `mesos.service.replicas.SERVICE=N` | The same, and it overrides the tasks. |
+//! | a framework | `mesos.run-each=true` | Its service has a replica on each machine, and N follows the machines. |
 //!
 //! The framework's label exists because a task's labels cannot change, and a service may have no
 //! task. Of several labels with one key, the first with a valid value counts.
@@ -19,6 +20,10 @@ use crate::{Condition, Framework, Task, service};
 pub const JOB: &str = "mesos.job";
 /// The key of the task label that declares how many replicas the task's service wants.
 pub const REPLICAS: &str = "mesos.service.replicas";
+/// The value of [`REPLICAS`] for a service that has a replica on each machine.
+pub const EACH: &str = "each";
+/// The key of the label of such a service's framework, with the value `true`.
+pub const EACH_LABEL: &str = "mesos.run-each";
 /// Each key for which [`is_task_key`] holds begins with this.
 pub const TASK_KEY_PREFIX: &str = "mesos.";
 
@@ -45,6 +50,8 @@ impl<'a> Task<'a> {
                 self.service_label = Some(value.into());
             }
             JOB => self.declared_job |= value == "true",
+            // Only the framework has the number, but the task is no job.
+            REPLICAS if value == EACH => self.declared_replicas = Some(1),
             REPLICAS => self.declared_replicas = self.declared_replicas.or(parse_count(value)),
             _ => {}
         }
@@ -72,6 +79,16 @@ pub fn framework_replicas<'a>(
 pub fn replicas_in(info: &FrameworkInfo) -> BTreeMap<String, usize> {
     let labels = info.labels.iter().flat_map(|list| &list.labels);
     framework_replicas(labels.filter_map(|label| Some((&*label.key, label.value.as_deref()?))))
+}
+
+/// Reads [`Framework::is_per_host`] from the keys and values of a framework's labels.
+pub fn is_per_host<'a>(mut labels: impl Iterator<Item = (&'a str, &'a str)>) -> bool {
+    labels.any(|label| label == (EACH_LABEL, "true"))
+}
+
+/// [`is_per_host`] for the labels in this message.
+pub fn is_per_host_in(info: &FrameworkInfo) -> bool {
+    is_per_host(crate::version::labels_in(info))
 }
 
 /// How many replicas a service wants, if that is declared. `tasks` are its live and ended tasks.

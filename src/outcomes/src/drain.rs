@@ -11,6 +11,7 @@
 //! | `moves` | What comes next: a wait, the move of one replica, or the drain? |
 //! | `plan` | What would become of each task on these agents? |
 //! | `rule` | How do the replicas of a service with a declared count leave? |
+//! | `each` | May a service with a replica on each machine lose those of these agents? |
 //! | `stranded` | May a replica that cannot move stay down until the undrain? |
 //! | `updates` | Which updates must end first? |
 //! | `mobility`, `room` | Can a replica run elsewhere, and does an agent have room for it? |
@@ -25,6 +26,7 @@
 //! Each module lists its inferences. One that can cost more than time also needs a precaution under
 //! "Wrong guesses" in docs/guides/patch-machines.md#rules-of---wait-healthy.
 
+mod each;
 mod evictions;
 mod groups;
 mod history;

@@ -14,11 +14,20 @@ pub(crate) struct Index<'a> {
     pub(crate) agents: HashMap<&'a str, &'a Agent<'a>>,
     pub(crate) frameworks: BTreeMap<&'a str, &'a Framework<'a>>,
     pub(crate) services: BTreeMap<ServiceKey<'a>, Vec<&'a Task<'a>>>,
+    /// The frameworks of which `services` lacks a replica, because its machine is absent.
+    pub(crate) with_absent_replicas: HashSet<&'a str>,
 }
 
 impl<'a> Index<'a> {
     pub(crate) fn new(now: &'a Observation<'a>) -> Self {
-        let mut services = BTreeMap::<_, Vec<_>>::new();
+        let mut index = Self {
+            now,
+            horizon: now.time - WINDOW_SECONDS,
+            agents: now.agents.iter().map(|one| (&*one.id, one)).collect(),
+            frameworks: now.frameworks.iter().map(|one| (&*one.id, one)).collect(),
+            services: BTreeMap::new(),
+            with_absent_replicas: HashSet::new(),
+        };
         let mut ended = HashSet::new();
         for task in &now.tasks {
             // An agent that returns from being unreachable reports its completed tasks again, and the master lists both copies.
@@ -31,18 +40,20 @@ impl<'a> Index<'a> {
             if !task.is_live() && !ended.insert(run) {
                 continue;
             }
-            services
-                .entry((&*task.framework_id, task.service()))
-                .or_default()
-                .push(task);
+            // The count leaves its machine out, so it must not stand in for another's replica.
+            if index.is_cut_off(task) && index.is_per_host(&task.framework_id) {
+                index.with_absent_replicas.insert(&task.framework_id);
+                continue;
+            }
+            let key = (&*task.framework_id, task.service());
+            index.services.entry(key).or_default().push(task);
         }
-        Self {
-            now,
-            horizon: now.time - WINDOW_SECONDS,
-            agents: now.agents.iter().map(|one| (&*one.id, one)).collect(),
-            frameworks: now.frameworks.iter().map(|one| (&*one.id, one)).collect(),
-            services,
-        }
+        index
+    }
+
+    pub(crate) fn is_per_host(&self, framework: &str) -> bool {
+        let framework = self.frameworks.get(framework);
+        framework.is_some_and(|one| one.is_per_host && !one.completed)
     }
 
     /// [`crate::declared::wanted`] for the service with this name and these tasks.

@@ -34,6 +34,9 @@ pub struct Framework<'a> {
     pub completed: bool,
     /// The counts that its labels declare, by service. See [`crate::declared`].
     pub declared_replicas: BTreeMap<String, usize>,
+    /// Its service has a replica on each machine. The count then leaves out the absent machines,
+    /// and is 0 if no agent matches.
+    pub is_per_host: bool,
     /// When it subscribed with these counts, or 0.
     pub declared_at: f64,
     /// When it has raised the counts since then, by service. Only the master knows.

@@ -24,6 +24,8 @@ pub struct Service {
     pub declared_job: bool,
     /// The number of replicas that it [declares](crate::declared).
     pub wanted: Option<usize>,
+    /// It has a replica on each machine, so `wanted` is 0 if no agent matches.
+    pub per_host: bool,
     /// The tasks that are starting or running.
     pub replicas: usize,
     /// The running tasks that pass their health check or have none.
@@ -40,6 +42,9 @@ pub struct Service {
     pub runner: Option<Runner>,
     /// What [`crate::assess`] finds wrong with it, and a stalled or failed update.
     pub problems: Vec<String>,
+    /// The latest replica of the current version that has failed, with its message.
+    #[serde(skip)]
+    pub last_failure: Option<String>,
     /// The tasks that are stopping or unreachable, and so may still run.
     #[serde(skip)]
     pub lingering: usize,
@@ -95,7 +100,8 @@ fn summarize<'a>(index: &Index<'a>, service: &Replicas<'a>, mut problems: Vec<St
         .iter()
         .filter(|task| task.condition() == Condition::Crashed && index.is_recent(task));
 
-    let is_current = !live.is_empty() || service.wanted > Some(0);
+    let per_host = index.is_per_host(service.framework);
+    let is_current = !live.is_empty() || service.wanted > Some(0) || per_host;
     if is_current && !index.is_subscribed(service.framework) {
         problems.push("its scheduler is not subscribed".to_owned());
     }
@@ -113,6 +119,7 @@ fn summarize<'a>(index: &Index<'a>, service: &Replicas<'a>, mut problems: Vec<St
         presumed_job: service.is_job(),
         declared_job: are_declared_jobs(tasks),
         wanted: service.wanted,
+        per_host,
         replicas: live.len(),
         healthy: live.iter().filter(|task| index.is_healthy(task)).count(),
         health_checked: service.is_health_checked(),
@@ -121,10 +128,31 @@ fn summarize<'a>(index: &Index<'a>, service: &Replicas<'a>, mut problems: Vec<St
         update: update.map(|update| update.state),
         runner: framework.and_then(|framework| framework.runner.clone()),
         problems,
+        last_failure: last_failure(index, service),
         lingering: tasks.iter().filter(|task| lingers(task)).count(),
         last_start: tasks.iter().map(|task| task.started).fold(0.0, f64::max),
         last_end: last_end(tasks),
     }
+}
+
+fn last_failure<'a>(index: &Index<'a>, service: &Replicas<'a>) -> Option<String> {
+    let framework = index.frameworks.get(service.framework);
+    let versions = framework.and_then(|framework| framework.versions.as_ref());
+    let has_failed_update = versions.is_some_and(|versions| versions.has_failed);
+
+    let failed = service.tasks.iter().filter(|task| {
+        let is_failure = matches!(task.condition(), Condition::Crashed | Condition::Unhealthy)
+            // Machines that are lost with the new version fail an update too.
+            || has_failed_update && task.state == TaskState::TaskUnreachable;
+        is_failure
+            && (has_failed_update || index.is_recent(task))
+            && !versions.is_some_and(|versions| versions.is_old(&task.id))
+    });
+    let task = failed.max_by(|a, b| a.updated.total_cmp(&b.updated))?;
+    Some(match task.condition() {
+        Condition::Unhealthy => format!("{} fails its health check", index.locate(task)),
+        _ => format!("{} ended with {}", index.locate(task), task.ending()),
+    })
 }
 
 fn lingers(task: &Task<'_>) -> bool {

@@ -144,7 +144,7 @@ impl Task<'_> {
     }
 
     /// Its reason, or else its state, and its message.
-    pub(crate) fn ending(&self) -> String {
+    pub fn ending(&self) -> String {
         let reason = match self.reason {
             _ if self.state == TaskState::TaskKilled && self.healthy == Some(false) => {
                 "a failed health check"

@@ -1,5 +1,7 @@
 //! Rolling drains of the agents `a`, `b` and `c`, above all when a guess is wrong. Replacements start on `z`.
 
+#[path = "drain/each.rs"]
+mod each;
 #[path = "drain/endings.rs"]
 mod endings;
 #[path = "drain/marathon.rs"]

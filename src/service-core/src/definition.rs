@@ -12,6 +12,7 @@ pub mod file;
 pub mod keys;
 mod mounts;
 mod ports;
+mod replicas;
 mod secrets;
 pub mod task_labels;
 #[cfg(test)]
@@ -31,6 +32,7 @@ pub use self::config_files::ConfigFile;
 pub use self::docker_options::DockerOption;
 pub use self::mounts::{Mount, Source};
 pub use self::ports::{CheckedPort, Protocol, Published};
+pub use self::replicas::Replicas;
 pub use self::secrets::Secret;
 use crate::capacity::Size;
 
@@ -59,7 +61,7 @@ pub enum HealthCheck {
 pub struct Definition {
     pub name: String,
     /// `None` for a task that runs once.
-    pub replicas: Option<u16>,
+    pub replicas: Option<Replicas>,
     pub unique: BTreeSet<String>,
     pub surge: Option<u16>,
     pub time_limit: Option<Duration>,
@@ -108,10 +110,6 @@ pub struct Definition {
 }
 
 impl Definition {
-    pub fn replicas(&self) -> usize {
-        self.replicas.unwrap_or(1).into()
-    }
-
     /// How many extra replicas an update may run.
     pub fn surge(&self) -> usize {
         self.surge.unwrap_or(1).into()

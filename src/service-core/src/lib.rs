@@ -29,7 +29,7 @@
 //! ```
 //! let text = "[web]\nuser = 'nobody'\nimage = 'nginx:1.27'\nreplicas = 3";
 //! let (_line, web) = service_core::definition::file::parse(text).unwrap().remove(0);
-//! assert_eq!((web.name.as_str(), web.replicas()), ("web", 3));
+//! assert_eq!((web.name.as_str(), web.replicas().count()), ("web", Some(3)));
 //! ```
 //!
 //! Upstream: none.

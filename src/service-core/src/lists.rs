@@ -48,6 +48,11 @@ pub struct Agent {
     pub is_recovering: bool,
     /// It is known to have no connection to the leader.
     pub is_away: bool,
+    /// It is connected, and takes tasks.
+    pub is_active: bool,
+    /// It is draining or drained.
+    pub is_drained: bool,
+    pub attributes: Amounts,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -193,10 +198,15 @@ impl Framework {
         !self.has_tasks() && self.unreachable_tasks.is_empty()
     }
 
+    /// Whether it is a service with `replicas = "each"`.
+    pub fn is_per_host(&self) -> bool {
+        outcomes::declared::is_per_host(self.labels.iter().map(|one| (&*one.key, &*one.value)))
+    }
+
     /// Whether it is a service with a count of 0, of which no replica may still run.
     pub fn is_stopped(&self) -> bool {
         let key = outcomes::declared::framework_key(&self.name);
-        self.label_values(&key).next() == Some("0") && self.is_empty()
+        self.label_values(&key).next() == Some("0") && !self.is_per_host() && self.is_empty()
     }
 
     pub fn active_tasks(&self) -> impl Iterator<Item = &Task> {

@@ -272,7 +272,7 @@ mod tests {
             ..Offer::default()
         };
 
-        let mut placement = Placement::new(Pulls::new(&template.definition, 0), 1);
+        let mut placement = Placement::new(Pulls::new(&template.definition, false), 1);
         let mut place = |now| {
             let demand = Demand {
                 missing: 1000,

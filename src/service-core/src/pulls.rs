@@ -15,18 +15,27 @@ pub enum ImageSource {
 pub struct Pulls {
     /// For the next launches, the last one first.
     planned: Vec<ImageSource>,
+    /// The first launches will ask the registry, but their number is not known yet.
+    awaits_count: bool,
 }
 
 impl Pulls {
-    /// The `first` launches ask the registry if the image has no fixed tag.
-    pub fn new(definition: &Definition, first: usize) -> Self {
-        let count = if definition.has_latest_image() && !definition.no_pull {
-            first
-        } else {
-            0
+    /// The first launches of a service that `is_new` ask the registry if the image has no fixed tag.
+    pub fn new(definition: &Definition, is_new: bool) -> Self {
+        let mut pulls = Self {
+            planned: Vec::new(),
+            awaits_count: is_new && definition.has_latest_image() && !definition.no_pull,
         };
-        Self {
-            planned: vec![ImageSource::Registry; count],
+        if let Some(count) = definition.replicas().count() {
+            pulls.set_first_launches(count);
+        }
+        pulls
+    }
+
+    /// Only the first call counts.
+    pub fn set_first_launches(&mut self, count: usize) {
+        if std::mem::take(&mut self.awaits_count) {
+            self.planned = vec![ImageSource::Registry; count];
         }
     }
 
@@ -59,7 +68,7 @@ mod tests {
             ("shop:1 --pull", [Registry, Registry]),
         ] {
             let definition = Definition::of(&format!("--image {image}"));
-            let mut pulls = Pulls::new(&definition, 1);
+            let mut pulls = Pulls::new(&definition, true);
             assert_eq!(
                 [(); 2].map(|()| pulls.take(&definition)),
                 expected,

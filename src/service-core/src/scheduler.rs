@@ -12,10 +12,12 @@
 //! * An unreachable replica is replaced. If it returns, `surplus` decides which one to kill.
 //! * `update` replaces the replicas that have other options. If it fails, `restoration` keeps the old ones.
 //! * A service with persistent volumes has one replica on each of its `hosts`.
+//! * With `replicas = "each"`, the master's list of agents gives the hosts; see `each`.
 //! * With `--unique`, no replica is launched at the site of another; see `uniqueness`.
 //! * A single task is launched again only if a status proves that it never started.
 
 mod confirmation;
+mod each;
 mod hosts;
 mod offers;
 mod reboots;
@@ -35,6 +37,7 @@ use outcomes::version;
 use proto::mesos::v1::{Offer, OfferId, TaskStatus};
 
 use self::confirmation::Confirmation;
+use self::each::Machines;
 use self::reboots::Reboot;
 use self::restoration::Restoration;
 pub use self::tasks::{Phase, Task};
@@ -53,8 +56,20 @@ const RECONCILE_INTERVAL: Duration = Duration::from_secs(15);
 pub enum Goal {
     Once,
     Replicas(usize),
+    /// One replica on each host.
+    Each,
     /// The single task has ended, or must end.
     Stop,
+}
+
+impl Goal {
+    pub fn of_service(definition: &Definition) -> Self {
+        (definition.replicas().count()).map_or(Self::Each, Self::Replicas)
+    }
+
+    fn is_service(self) -> bool {
+        matches!(self, Self::Replicas(_) | Self::Each)
+    }
 }
 
 /// What a process knows at its start.
@@ -158,7 +173,7 @@ pub enum Report {
 pub enum Wait {
     /// With the last offer that was too small.
     Offer(Option<Box<SmallOffer>>),
-    /// With the hosts of a pinned task or service that have no task.
+    /// With the hosts that should have a task, and have none.
     Hosts(Vec<String>),
     Launch(Box<Task>),
 }
@@ -176,6 +191,7 @@ pub struct Scheduler {
     placement: Placement,
     restoration: Restoration,
     uniqueness: Uniqueness,
+    machines: Machines,
     tasks: BTreeMap<String, Task>,
     confirmation: Confirmation,
     update: Update,
@@ -207,12 +223,8 @@ pub struct Scheduler {
 
 impl Scheduler {
     pub fn new(goal: Goal, template: Arc<Template>, start: Start, seed: u64) -> Self {
-        let first_launches = match goal {
-            _ if !start.tasks.is_empty() || start.was_stopped => 0,
-            Goal::Replicas(wanted) => wanted,
-            Goal::Once | Goal::Stop => 1,
-        };
-        let pulls = Pulls::new(&template.definition, first_launches);
+        let is_new = start.tasks.is_empty() && !start.was_stopped;
+        let pulls = Pulls::new(&template.definition, is_new);
         let tasks = start.tasks.into_iter().map(|task| (task.id.clone(), task));
 
         let checked_versions = start
@@ -232,11 +244,12 @@ impl Scheduler {
         Self {
             goal,
             longest_grace_period: grace_periods.fold(RECONCILE_INTERVAL, Duration::max),
-            is_offered_gpus: template.definition.gpus.is_some(),
+            is_offered_gpus: template.definition.gpus.is_some() || goal == Goal::Each,
             allowed_agents: BTreeSet::new(),
             placement: Placement::new(pulls, seed),
             restoration: Restoration::new(&template, start.history, start.ended),
             uniqueness: Uniqueness::default(),
+            machines: Machines::default(),
             sought_version: template.version.clone(),
             template,
             reboot: None,
@@ -272,6 +285,9 @@ impl Scheduler {
             Input::Update(status) => {
                 self.apply_status(&status);
                 self.effects.push(Effect::Acknowledge(status));
+                if self.has_just_decided() {
+                    return std::mem::take(&mut self.effects);
+                }
             }
             Input::Sites(sites) => {
                 for (agent, site) in sites {
@@ -297,6 +313,8 @@ impl Scheduler {
                 self.advance_update(wanted);
                 self.forget_replaced_losses(wanted);
                 self.kill_unwanted(wanted);
+            } else if self.is_per_host() {
+                self.decide_for_hosts();
             }
             self.ask_for_hostnames();
             self.request_offers();
@@ -395,7 +413,13 @@ impl Scheduler {
     }
 
     pub fn healthy_count(&self) -> usize {
-        self.live().filter(|task| self.is_healthy(task)).count()
+        let present = self.live().filter(|task| !self.is_on_absent_host(task));
+        present.filter(|task| self.is_healthy(task)).count()
+    }
+
+    pub fn wanted_count(&self) -> usize {
+        let count = self.definition().replicas().count();
+        count.or(self.wanted_hosts()).unwrap_or(self.tasks.len())
     }
 
     pub fn is_finished(&self) -> bool {
@@ -409,9 +433,9 @@ impl Scheduler {
         if let Some(task) = self.live().find(|task| task.phase == Phase::Launching) {
             return Some(Wait::Launch(Box::new(task.clone())));
         }
-        if self.wants_offers && self.is_pinned() {
-            let hosts = self.vacant_hosts().into_iter().map(str::to_owned);
-            return Some(Wait::Hosts(hosts.collect()));
+        if self.wants_offers && self.is_bound_to_hosts() {
+            let hosts = Vec::from_iter(self.vacant_hosts().into_iter().map(str::to_owned));
+            return (!hosts.is_empty()).then_some(Wait::Hosts(hosts));
         }
         (self.wants_offers && !self.placement.waits_for_better_agent())
             .then(|| Wait::Offer(self.too_small.clone()))

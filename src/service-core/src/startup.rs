@@ -15,6 +15,7 @@ use outcomes::declared;
 use outcomes::version::{FAILED_VERSION_LABEL, GROUP_LABEL, PROCESS_LABEL};
 use proto::mesos::v1::Label;
 
+use crate::definition::Replicas;
 use crate::definition::version::{self, label};
 use crate::group::plan::Comparison;
 use crate::group::rules::{self, Hold, Record, Step};
@@ -115,7 +116,9 @@ impl Service {
                 subscription.start.was_stopped = true;
             }
         }
-        if subscription.start.was_stopped || self.definition().replicas() == 0 {
+        let count_labels = self.count_labels(subscription.start.tasks.len());
+        subscription.labels.extend(count_labels);
+        if subscription.start.was_stopped || self.definition().is_stopped() {
             subscription.labels.push(label(STOPPED_LABEL, true));
         }
 
@@ -174,7 +177,8 @@ impl Service {
 
     fn awaited_agents<'a>(&self, lists: &'a Lists, is_known: bool, tasks: usize) -> Vec<&'a Agent> {
         let definition = self.definition();
-        if is_known && tasks >= definition.replicas() {
+        // With `replicas = "each"`, no other agent gets the replica of one that is absent.
+        if is_known && tasks >= definition.replicas().count().unwrap_or(0) {
             return Vec::new();
         }
 
@@ -189,16 +193,27 @@ impl Service {
 
     fn labels(&self) -> Vec<Label> {
         let definition = self.definition();
-        let count_key = declared::framework_key(&definition.name);
         let mut labels = version::labels(definition);
         labels.push(label(PROCESS_LABEL, &self.process));
-        labels.push(label(&count_key, definition.replicas()));
         labels.extend(version::surge_label(definition));
         labels.extend(volume_claims::labels(definition));
         if let Origin::Group(group) = &self.origin {
             labels.push(label(GROUP_LABEL, group));
         }
         labels
+    }
+
+    fn count_labels(&self, inherited: usize) -> Vec<Label> {
+        let key = declared::framework_key(&self.definition().name);
+        match self.definition().replicas() {
+            Replicas::Count(count) => vec![label(&key, count)],
+            // The session corrects the number after its first list of the agents. Until then, 0
+            // would wrongly say that no agent matches.
+            Replicas::Each => vec![
+                label(&key, inherited.max(1)),
+                label(declared::EACH_LABEL, true),
+            ],
+        }
     }
 
     /// Even a new framework can get replicas of another version, from a takeover that this
@@ -259,10 +274,11 @@ impl Service {
         matches!(self.origin, Origin::Group(_)) && name != Some(&self.definition().name)
     }
 
-    /// Whether a new framework must pass its [`Service::claim`] now. A stopped one gets no offer.
+    /// Whether a new framework must pass its [`Service::claim`] now. A stopped one gets no offer,
+    /// and neither does one that waits for a matching machine.
     pub fn must_claim_at(&self, input: &Input) -> bool {
         match input {
-            Input::Subscribed => self.definition().replicas() == 0,
+            Input::Subscribed => self.definition().is_stopped() || self.definition().is_per_host(),
             _ => matches!(input, Input::Offers(_)),
         }
     }
@@ -319,6 +335,8 @@ fn inherit(listed: &lists::Task, lists: &Lists) -> Task {
     task.ports = ranges.flat_map(|(first, last)| first..=last).collect();
     task.size = Some(capacity::size_of(&listed.resources));
     let count = (listed.labels.iter()).find(|label| label.key == declared::REPLICAS);
-    task.launch_count = count.and_then(|label| label.value.parse().ok());
+    // Any count after `each` may be a lower one.
+    let count = count.and_then(|label| Replicas::parse(&label.value).ok());
+    task.launch_count = count.map(|replicas| replicas.count().unwrap_or(usize::MAX));
     task
 }

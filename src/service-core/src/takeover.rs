@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use outcomes::version::LABEL_PREFIX;
 
-use crate::definition::{Definition, version};
+use crate::definition::{Definition, values, version};
 use crate::group::rules::Hold;
 use crate::lists::Framework;
 use crate::volume_claims::{Conflict, Move};
@@ -24,6 +24,15 @@ pub enum Refusal {
     Foreign(String),
     #[error("it exists with {0}. Use the same, or choose another --name")]
     OtherOwner(String),
+    /// A mistyped role must not start a second copy of a service.
+    #[error(
+        "it exists with --role '{existing}', and all roles share one set of names. Use that role, \
+         or give this service a prefix, as in '{suggestion}'"
+    )]
+    OtherRole {
+        existing: String,
+        suggestion: String,
+    },
     #[error(
         "it is already running, and its 'mesos run' on {0} is still connected. \
          Stop that process first; the replicas keep running. If its machine is down, add --force"
@@ -129,15 +138,19 @@ fn check_owner(found: &Framework, definition: &Definition, principal: &str) -> R
     if found.versions().is_none() {
         return Err(Refusal::Foreign(found.id.clone()));
     }
+    // Another team has another principal too, and needs the advice for its role.
+    if found.roles != [definition.role.as_str()] {
+        let prefixed = format!("{}-{}", definition.role.replace('/', "-"), definition.name);
+        return Err(Refusal::OtherRole {
+            existing: found.roles.join(","),
+            suggestion: values::name(&prefixed).unwrap_or_else(|_| "TEAM-NAME".to_owned()),
+        });
+    }
     if found.principal != principal {
         return Err(Refusal::OtherOwner(match found.principal.as_str() {
             "" => "no --principal".to_owned(),
             principal => format!("--principal '{principal}'"),
         }));
-    }
-    if found.roles != [definition.role.as_str()] {
-        let roles = found.roles.join(",");
-        return Err(Refusal::OtherOwner(format!("--role '{roles}'")));
     }
     Ok(())
 }
@@ -171,6 +184,19 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn another_role_is_refused_the_name_and_advised_a_prefix() {
+        let labels = json!([{"key": "mesos.run.command"}]);
+        let listed = json!({"id": "1", "roles": ["shop"], "principal": "shop", "labels": labels});
+        let listed: Framework = serde_json::from_value(listed).unwrap();
+        for (role, advice) in [("blog/eu", "'blog-eu-web'"), ("*", "'TEAM-NAME'")] {
+            let definition = Definition::of(&format!("--name web --role {role} -- serve"));
+            let refusal = choose(vec![&listed], &definition, "blog", Permissions::default());
+            let text = refusal.unwrap_err().to_string();
+            assert!(text.ends_with(advice), "{text}");
+        }
+    }
 
     #[test]
     fn an_empty_leftover_framework_does_not_prevent_a_start() {

@@ -153,6 +153,7 @@ pub(super) fn observe<'a>(scene: &Scene<'a>) -> Observation<'a> {
         subscribed: framework.connected() && framework.active,
         completed: framework.unregistered_time.is_some(),
         declared_replicas: outcomes::declared::replicas_in(&framework.info),
+        is_per_host: outcomes::declared::is_per_host_in(&framework.info),
         raised_at: raised_at(framework),
         declared_at: declared_at(scene, framework),
         versions: Versions::of(&framework.info),

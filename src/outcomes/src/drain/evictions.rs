@@ -19,7 +19,8 @@ impl Guard {
     /// scheduler's own kill, so every kill counts on an agent that was already out of service.
     pub(super) fn was_evicted(&self, indexed: &IndexedReading<'_>, task: &Task<'_>) -> bool {
         let agent = &*task.agent_id;
-        if self.drained.contains(agent) {
+        // No other agent replaces the replica of one machine.
+        if self.drained.contains(agent) || indexed.index.is_per_host(&task.framework_id) {
             return false;
         }
         if task.is_live() || indexed.killed.contains(&task_key(task)) {

@@ -49,6 +49,8 @@ pub(super) struct Group<'a> {
     pub(super) keeps_its_name: bool,
     /// The declared number of replicas.
     pub(super) wanted: Option<usize>,
+    /// It has a replica on each machine.
+    pub(super) is_per_host: bool,
 }
 
 impl GroupKey {
@@ -228,6 +230,7 @@ pub(super) fn of<'a>(index: &Index<'a>, ignored: &[String]) -> BTreeMap<GroupKey
                 let group = groups.entry(key).or_default();
                 group.is_listed |= is_listed;
                 group.wanted = group.wanted.or(wanted.filter(|_| is_listed));
+                group.is_per_host |= is_listed && index.is_per_host(framework_id);
                 group.keeps_its_name = true;
                 group.tasks.push(task);
             }
@@ -235,7 +238,11 @@ pub(super) fn of<'a>(index: &Index<'a>, ignored: &[String]) -> BTreeMap<GroupKey
     }
     for (key, group) in &mut groups {
         let replicas = group.replicas(index.now.time);
-        group.is_replicated = match key.framework_id {
+        group.is_replicated = match &key.framework_id {
+            // Its count falls with each machine that leaves.
+            Some(id) if group.is_per_host => {
+                replicas.len() > 1 || index.with_absent_replicas.contains(id.as_str())
+            }
             Some(_) => group.wanted.unwrap_or(replicas.len()) > 1,
             None => replicas
                 .iter()

@@ -194,6 +194,12 @@ impl<'a> Listing<'a> {
         Some(demand)
     }
 
+    /// Whether the labels of this live replica rule out the agent.
+    pub(super) fn excludes(&self, task: &'a Task<'a>, agent: &str) -> bool {
+        let both = self.replica(task).zip(self.agents.get(agent));
+        both.is_some_and(|(replica, agent)| !replica.demand.accepts(agent))
+    }
+
     /// What a task needed that may have ended. Only its agent still lists its executor then.
     pub(super) fn last_demand(&self, task: &'a Task<'a>) -> Option<Demand<'a>> {
         let key = key_of_observed(task);

@@ -9,13 +9,14 @@ use super::mobility::{Hindrance, Listing, Replica};
 use super::room::Room;
 use super::rule::{Departure, Service};
 use super::{AgentIds, DrainObstacle, Guard, IndexedReading, Stranded, TaskKey, task_key};
+use crate::Task;
 
 #[derive(Default)]
 pub(super) struct Plan<'a> {
     pub(super) waits: Vec<DrainObstacle>,
     pub(super) moving: Vec<Replica<'a>>,
     pub(super) stranded: Vec<(&'a GroupKey, Stranded)>,
-    /// The tasks of the stranded replicas.
+    /// The tasks of the stranded replicas, and of the services that have one on each machine.
     pub(super) unreplaced: BTreeSet<TaskKey>,
     /// The tasks that have room elsewhere, or are stranded.
     placed: BTreeSet<TaskKey>,
@@ -65,6 +66,14 @@ impl Guard {
                     waiting.insert(service.key);
                     plan.waits.push(obstacle);
                 }
+            }
+        }
+
+        for service in indexed.declared().filter(|one| one.group.is_per_host) {
+            let replicas = indexed.remaining_on(service.group, agents);
+            if !replicas.is_empty() {
+                plan.waits.extend(self.obstacle_of_each(indexed, service));
+                plan.leave_unreplaced(&replicas);
             }
         }
 
@@ -139,6 +148,14 @@ impl<'a> Plan<'a> {
             |one: &Replica<'_>| is_next(one) || indexed.is_sick(one.task) || stranded.is_some();
         self.moving
             .extend(departure.moving.into_iter().filter(is_due));
+    }
+
+    /// These replicas stop with the drain itself, and need neither room nor a replacement.
+    fn leave_unreplaced(&mut self, replicas: &[&Task<'_>]) {
+        let keys = replicas.iter().copied().map(task_key);
+        self.placed.extend(keys.clone());
+        self.stopped_singly.extend(keys.clone());
+        self.unreplaced.extend(keys);
     }
 
     /// The group's replicas on `agents` that no departure has placed.

@@ -155,6 +155,7 @@ fn unchecked_services<'a>(
     let listing = Listing::new(indexed, state);
     let listed = indexed.groups.iter().filter(|(_, group)| group.is_listed);
     listed
+        .filter(|(_, group)| !group.is_per_host)
         .filter(|(_, group)| {
             let mut tasks = group.live_on(agents).into_iter();
             tasks.any(|task| !task.has_health_check && !listing.is_sidecar(task))

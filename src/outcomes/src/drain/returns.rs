@@ -96,6 +96,12 @@ impl Guard {
                     return false;
                 }
 
+                if group.is_per_host {
+                    // An update may have changed `on` since the drain.
+                    let newest = group.live().max_by(|a, b| a.started.total_cmp(&b.started));
+                    return !newest.is_some_and(|one| listing.excludes(one, &task.agent_id));
+                }
+
                 let like_others = || listing.demand_of_another(group.live().next()?);
                 let demand = listing.last_demand(task).or_else(like_others);
                 match demand.map(|demand| room.pin(&demand)) {
@@ -147,7 +153,14 @@ impl Guard {
         group: &Group<'a>,
         awaited: &Awaited,
     ) -> Option<DrainObstacle> {
-        let is_here = |task: &Task<'_>| self.settings.selected.contains(&*task.agent_id);
+        let index = &indexed.index;
+        let selected = self.settings.selected.iter();
+        let hosts: Vec<_> = selected.filter_map(|id| index.agents.get(&**id)).collect();
+        // A host may have a second agent, which has taken the host's replica.
+        let is_here = |task: &'a Task<'a>| {
+            self.settings.selected.contains(&*task.agent_id)
+                || group.is_per_host && hosts.iter().any(|one| one.hostname == index.hostname(task))
+        };
         let mut here = Group {
             tasks: group.tasks.clone(),
             ..*group
@@ -155,6 +168,8 @@ impl Guard {
         here.tasks.retain(|task| is_here(task));
 
         let needed = match group.wanted {
+            // Its count rises only when its scheduler has noticed the agents.
+            Some(_) if group.is_per_host => awaited.replicas,
             // Whether the replicas elsewhere work is no concern of these agents.
             Some(wanted) => {
                 let elsewhere = group.live().filter(|task| !is_here(task)).count();

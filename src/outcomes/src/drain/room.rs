@@ -103,7 +103,7 @@ impl<'a> Demand<'a> {
             .collect()
     }
 
-    fn accepts(&self, agent: &AgentInfo) -> bool {
+    pub(super) fn accepts(&self, agent: &AgentInfo) -> bool {
         let on = self.label_values(ON_LABEL).into_iter().map(Constraint::new);
         fit::allow(&on.collect::<Vec<_>>(), &agent.hostname, &agent.attributes)
     }

@@ -79,7 +79,7 @@ impl Guard {
     ) -> Vec<(Service<'a>, Verdict<'a>)> {
         let mut verdicts = Vec::new();
         let mut undecided = Vec::new();
-        for service in indexed.declared() {
+        for service in indexed.declared().filter(|one| !one.group.is_per_host) {
             match self.place_all_but_last(indexed, service, listing, room) {
                 Ok(replicas) => undecided.push((service, replicas)),
                 Err(obstacle) => verdicts.push((service, Err(obstacle))),

@@ -12,12 +12,20 @@ impl IndexedReading<'_> {
         service: Service<'_>,
         verdict: &Verdict<'_>,
     ) -> Option<DrainObstacle> {
+        let moves_nothing = matches!(verdict, Ok(departure) if departure.moving.is_empty());
+        self.update_before_stop(service, moves_nothing)
+    }
+
+    pub(super) fn update_before_stop(
+        &self,
+        service: Service<'_>,
+        moves_nothing: bool,
+    ) -> Option<DrainObstacle> {
         let update = self.update_of(service)?;
 
         // An update without a spare agent stalls until this agent is back, so awaiting it would
         // be a deadlock.
-        let only_strands = matches!(verdict, Ok(departure) if departure.moving.is_empty());
-        if only_strands && update.state == UpdateState::Stalled {
+        if moves_nothing && update.state == UpdateState::Stalled {
             return None;
         }
         Some(self.update_obstacle(service, &update))
@@ -57,6 +65,10 @@ impl Guard {
             let Some(update) = indexed.update_of(service) else {
                 continue;
             };
+            // It needs no other agent's room, and stalls at each deactivated one.
+            if service.group.is_per_host && update.state == UpdateState::Stalled {
+                continue;
+            }
 
             // An update may just have killed a replica to use its room. A stuck one must not hold
             // up the drain of every agent that it has ever used.

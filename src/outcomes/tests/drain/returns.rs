@@ -7,7 +7,7 @@ use proto::mesos::TaskState::{TaskFailed, TaskFinished, TaskKilled};
 use super::{Site, text};
 
 impl Site {
-    fn undrain(&mut self) {
+    pub(super) fn undrain(&mut self) {
         self.reading.now.time += 300.0;
         self.wait_again();
 
@@ -28,7 +28,7 @@ impl Site {
     }
 
     /// Takes a reading before and after this many seconds.
-    fn lacks_after(&mut self, seconds: f64) -> String {
+    pub(super) fn lacks_after(&mut self, seconds: f64) -> String {
         self.guard.not_returned(&self.reading);
         self.reading.now.time += seconds;
         self.reading.elapsed += seconds;

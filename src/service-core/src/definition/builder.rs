@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::config_files::{self, Reader};
 use super::keys::{Form, KEYS, Key};
 use super::values::MAX_NAME_LENGTH;
-use super::{Definition, validation};
+use super::{Definition, Replicas, validation};
 
 const JOB_SUFFIX: &str = "-job";
 
@@ -62,7 +62,7 @@ impl Builder {
     pub fn new(name: Option<&str>, spelling: Spelling) -> Self {
         let mut definition = Definition {
             name: name.unwrap_or_default().to_owned(),
-            replicas: (spelling == Spelling::File).then_some(1),
+            replicas: (spelling == Spelling::File).then_some(Replicas::Count(1)),
             ..Definition::default()
         };
         for key in KEYS {

@@ -5,7 +5,7 @@
 
 use super::{
     CheckedPort, ConfigFile, Containerizer, Definition, DockerOption, HealthCheck, Mount,
-    Published, Secret, Spelling, constraints, ports, task_labels, uris, values,
+    Published, Replicas, Secret, Spelling, constraints, ports, task_labels, uris, values,
 };
 
 /// The words after `--` on the command line.
@@ -190,10 +190,11 @@ pub static KEYS: &[Key] = &[
         ..Key::new("uri", Form::List(|to, text| push(&mut to.uri, uris::parse(text))))
     },
     Key {
-        value_name: "COUNT",
-        help: "Keep this many copies running, up to 1000. 0 stops a service",
+        value_name: "COUNT|each",
+        help: "Keep this many copies running, up to 1000, or one on each machine. \
+               0 stops a service",
         ..Key::new("replicas", Form::Single(|to, text| {
-            store(&mut to.replicas, values::count::<u16>(text, 0..=1000))
+            store(&mut to.replicas, Replicas::parse(text))
         }))
     },
     Key {

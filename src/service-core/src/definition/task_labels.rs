@@ -5,8 +5,8 @@ use outcomes::{declared, service};
 use proto::mesos::v1::Label;
 use stout::mesos_run;
 
-use super::Definition;
 use super::version::label;
+use super::{Definition, Replicas};
 
 pub fn check_key(key: &str) -> Result<(), &'static str> {
     if key.is_empty() {
@@ -50,7 +50,7 @@ pub fn all(definition: &Definition, ports: &[u64]) -> Vec<Label> {
     labels
 }
 
-fn of_replica(replicas: u16, definition: &Definition) -> Vec<Label> {
+fn of_replica(replicas: Replicas, definition: &Definition) -> Vec<Label> {
     let mut labels = vec![
         label(service::LABEL, &definition.name),
         label(declared::REPLICAS, replicas),

@@ -74,6 +74,10 @@ fn options_that_would_be_ignored_or_misread_are_refused() {
         ("--surge 2", "only for a service"),
         ("--name a --replicas 1 --time-limit 1s", "a single task"),
         ("--name a --replicas 1 --start-timeout 1s", "a single task"),
+        ("--name a --replicas every", "from 0 to 1000, or each"),
+        ("--name a --replicas each --surge 1", "stops a host's"),
+        ("--name a --replicas each --unique rack", "an attribute"),
+        (&format!("{pinned} --replicas each"), "persistent volume"),
         ("--unique rack:a", "such as rack"),
         ("--config-file a", "FILE:PATH"),
         ("--config-file a:/etc/", "file's name"),
@@ -161,6 +165,7 @@ fn options_that_only_look_like_a_conflict_are_accepted() {
         &format!("{docker} --docker-option network-alias=a --docker-option userns=host"),
         &format!("{docker} --env-secret A=b --health-tcp --health-port 80"),
         "--role db --name db -v data:/db --replicas 0 --on a --on b --surge 0",
+        "--name web --replicas each --unique hostname --surge 0 --on rack:a",
         "--name web --replicas 2 --unique rack -l mesos.service.unique=hostname",
         "--config-file a:.env --config-file a:/etc/a --config-file a:/etc/ab",
     ] {

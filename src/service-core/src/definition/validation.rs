@@ -19,7 +19,7 @@ type Rule = fn(&Definition, Spelling) -> Result<(), String>;
 /// The default of the agent's `--sandbox_directory`.
 const DOCKER_SANDBOX: &str = "/mnt/mesos/sandbox";
 
-const RULES: [Rule; 13] = [
+const RULES: [Rule; 14] = [
     kind,
     downloads,
     containerizer,
@@ -32,6 +32,7 @@ const RULES: [Rule; 13] = [
     config_files,
     docker_mounts,
     nesting,
+    per_host,
     pinning,
 ];
 
@@ -308,6 +309,26 @@ fn nesting(definition: &Definition, _: Spelling) -> Result<(), String> {
     Ok(())
 }
 
+fn per_host(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    let conflict = match definition.is_per_host() {
+        true if definition.is_pinned() => {
+            let on = spelling.of("on");
+            format!("a persistent volume. Give a count, and name the volume's hosts with {on}")
+        }
+        true if definition.unique.iter().any(|name| name != "hostname") => {
+            format!("{} for an attribute", spelling.of("unique"))
+        }
+        true if definition.surge > Some(0) => {
+            let surge = spelling.of("surge");
+            format!("{surge}, because an update stops a host's replica first")
+        }
+        _ => return Ok(()),
+    };
+    Err(format!(
+        "A replica on each machine cannot be combined with {conflict}"
+    ))
+}
+
 fn pinning(definition: &Definition, spelling: Spelling) -> Result<(), String> {
     if !definition.is_pinned() {
         return Ok(());
@@ -320,12 +341,13 @@ fn pinning(definition: &Definition, spelling: Spelling) -> Result<(), String> {
         ));
     }
     let has_attribute = definition.on.iter().any(|one| one.hostname().is_none());
-    let is_stopped = definition.replicas() == 0 && !definition.on.is_empty();
-    if has_attribute || !is_stopped && definition.hosts().len() != definition.replicas().max(1) {
+    let is_stopped = definition.is_stopped() && !definition.on.is_empty();
+    let hosts = definition.replicas().count().unwrap_or(0).max(1);
+    if has_attribute || !is_stopped && definition.hosts().len() != hosts {
         return Err(format!(
             "A task with a persistent volume runs only on that volume's host. \
              Name {} with {on}, one for each task, and no attribute",
-            counted(definition.replicas().max(1), "host")
+            counted(hosts, "host")
         ));
     }
     if !definition.unique.is_empty() || definition.surge > Some(0) {

@@ -9,7 +9,7 @@ use outcomes::version::{LABEL_PREFIX, hash, of_labels};
 use proto::mesos::v1::Label;
 use serde_json::{Value, json};
 
-use super::{Containerizer, Definition, HealthCheck};
+use super::{Containerizer, Definition, HealthCheck, Replicas};
 
 pub const SURGE_LABEL: &str = "mesos.run-surge";
 
@@ -152,7 +152,11 @@ impl Definition {
         labels.sort();
 
         let owner = (&self.role, &self.user);
-        let all = json!([labels, self.replicas, owner, self.hosts()]);
+        let replicas = self.replicas.map(|replicas| match replicas {
+            Replicas::Count(count) => json!(count),
+            Replicas::Each => json!(replicas.to_string()),
+        });
+        let all = json!([labels, replicas, owner, self.hosts()]);
         format!("{:016x}", hash(&all))
     }
 }
@@ -167,6 +171,7 @@ mod tests {
         let mut seen = BTreeSet::from([of_definition(&Definition::of(base))]);
         for (words, is_new) in [
             ("--replicas 5", false),
+            ("--replicas each", false),
             ("--uri /a", true),
             ("--disk 1GB", true),
             ("--disk 1024", false),

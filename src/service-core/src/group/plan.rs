@@ -1,7 +1,6 @@
 //! Compares a definition with the master's lists: what a reload would do.
 
 use outcomes::declared;
-use stout::names::counted;
 
 use super::rules::{self, Found, Record, State};
 use crate::Definition;
@@ -97,7 +96,7 @@ impl<'a> Comparison<'a> {
     /// One word, and its details.
     pub fn action(&self, definition: &Definition) -> (&'static str, String) {
         let Some(framework) = self.framework else {
-            return ("start", counted(definition.replicas(), "replica"));
+            return ("start", definition.replicas().in_words());
         };
 
         let mut changes = self.changed_keys.clone();
@@ -169,7 +168,10 @@ impl Record {
 
 fn scale(definition: &Definition, framework: &Framework) -> Option<String> {
     let key = declared::framework_key(&definition.name);
-    let before = framework.label_values(&key).next().unwrap_or("?");
+    let before = match framework.is_per_host() {
+        true => declared::EACH,
+        false => framework.label_values(&key).next().unwrap_or("?"),
+    };
     let after = definition.replicas().to_string();
     if before != after {
         return Some(format!("replicas from {before} to {after}"));

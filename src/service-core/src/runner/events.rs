@@ -80,6 +80,7 @@ pub enum ServiceEvent<'a, Failure> {
         report: Report,
         template: &'a Template,
         healthy: usize,
+        wanted: usize,
     },
     CannotRecordFailedUpdate(&'a Failure),
     CannotPublishWait(&'a Failure),

@@ -1,5 +1,6 @@
 //! The framework labels that change while a service's scheduler runs.
 
+use outcomes::declared;
 use outcomes::runner::{CAUSE_LABEL, REQUEST_LABEL, RESOURCES_LABEL, Waiting};
 use proto::mesos::v1::FrameworkInfo;
 
@@ -17,4 +18,12 @@ pub fn with_waiting(framework: &FrameworkInfo, waiting: Option<&Waiting>) -> Fra
         labels.extend(std::iter::zip(keys, values).map(|(key, value)| label(key, value)));
     }
     framework
+}
+
+/// Sets the number of replicas that the framework's service wants.
+pub fn set_count(framework: &mut FrameworkInfo, count: usize) {
+    let key = declared::framework_key(&framework.name);
+    let labels = &mut framework.labels.get_or_insert_default().labels;
+    labels.retain(|label| label.key != key);
+    labels.push(label(&key, count));
 }

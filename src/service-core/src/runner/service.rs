@@ -83,10 +83,7 @@ impl<H: Host> Service<'_, H> {
         let leadership = self
             .member
             .and_then(|one| one.term.records.leadership.clone());
-        let (runner, goal) = (
-            self.runner.clone(),
-            Goal::Replicas(self.definition().replicas()),
-        );
+        let (runner, goal) = (self.runner.clone(), Goal::of_service(self.definition()));
         let mut session = Session::start(runner, leadership, framework, goal, template, start)?;
         self.note(ServiceEvent::HasUpdate(
             update,
@@ -150,9 +147,10 @@ impl<H: Host> Service<'_, H> {
                     report,
                     template: &self.core.template,
                     healthy: session.scheduler.healthy_count(),
+                    wanted: session.scheduler.wanted_count(),
                 });
             }
-            session.publish_wait().await?;
+            session.publish_labels().await?;
         }
         Ok(End::TornDown)
     }

@@ -58,7 +58,9 @@ pub struct Session<H: Host> {
     interest: Interest,
     /// What the labels of `framework` say about a wait.
     published: Option<Waiting>,
-    /// When the master last refused to change that.
+    /// The number of hosts that this session has put into them.
+    published_hosts: Option<usize>,
+    /// When the master last refused to change them.
     refused_at: Option<Duration>,
 }
 
@@ -87,6 +89,7 @@ impl<H: Host> Session<H> {
             wants_offers: false,
             interest: Interest::Idle,
             published: None,
+            published_hosts: None,
             refused_at: None,
         })
     }
@@ -253,23 +256,28 @@ impl<H: Host> Session<H> {
         }
     }
 
-    /// Makes the framework's labels say why a replica waits, if that has changed. All effects must
-    /// have been executed, because the call repeats the last SUPPRESS or REVIVE.
-    pub async fn publish_wait(&mut self) -> Result<(), H::Failure> {
-        let waiting = self.subscription.cause_of_wait();
+    /// Makes the framework's labels say why a replica waits, and how many hosts should have one.
+    /// All effects must have been executed, because the call repeats the last SUPPRESS or REVIVE.
+    pub async fn publish_labels(&mut self) -> Result<(), H::Failure> {
+        let hosts = self.scheduler.wanted_hosts();
         let is_subscribed = !self.framework_id.is_empty() && self.disconnections == 0;
         let is_paused = self
             .refused_at
             .is_some_and(|at| self.elapsed() - at < LABEL_RETRY);
         // The master sends each change to all agents, so a failover or a launch that only
         // interrupts a wait does not clear its cause.
-        let is_interrupted = waiting.is_none() && self.wants_offers;
-        if waiting == self.published || is_interrupted || !is_subscribed || is_paused {
+        let earlier = || self.published.clone().filter(|_| self.wants_offers);
+        let waiting = self.subscription.cause_of_wait().or_else(earlier);
+        let is_current = waiting == self.published && hosts == self.published_hosts;
+        if is_current || !is_subscribed || is_paused {
             return Ok(());
         }
         self.check_leadership()?;
 
-        let framework = labels::with_waiting(&self.framework, waiting.as_ref());
+        let mut framework = labels::with_waiting(&self.framework, waiting.as_ref());
+        if let Some(count) = hosts {
+            labels::set_count(&mut framework, count);
+        }
         let call = Call::UpdateFramework {
             framework: &framework,
             wants_offers: self.wants_offers,
@@ -277,6 +285,7 @@ impl<H: Host> Session<H> {
         match self.subscription.call(call).await {
             Ok(Delivery::Confirmed) => {
                 (self.framework, self.published, self.refused_at) = (framework, waiting, None);
+                self.published_hosts = hosts;
             }
             // The next subscription restores the labels that the master last accepted.
             Ok(Delivery::Unknown) => {}

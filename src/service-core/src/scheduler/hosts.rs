@@ -19,9 +19,17 @@ impl Scheduler {
         self.definition().is_pinned()
     }
 
-    /// Empty unless the service is pinned and not stopped. A replica that is stopping still
-    /// occupies its host.
+    /// Whether a replica can be launched only on a vacant host.
+    pub(super) fn is_bound_to_hosts(&self) -> bool {
+        self.is_pinned() || self.is_per_host()
+    }
+
+    /// Empty unless the service is bound to hosts and not stopped. A replica that is stopping
+    /// still occupies its host.
     pub(super) fn vacant_hosts(&self) -> BTreeSet<&str> {
+        if self.is_per_host() {
+            return self.open_hosts().iter().map(String::as_str).collect();
+        }
         if !self.is_pinned() || self.goal == Goal::Replicas(0) {
             return BTreeSet::new();
         }
@@ -54,7 +62,8 @@ impl Scheduler {
     /// Until a replica's host is known, that host looks vacant. `--unique` needs the same list.
     pub(super) fn ask_for_hostnames(&mut self) {
         let is_unknown = self.tasks.values().any(|task| task.hostname.is_none());
-        let is_needed = is_unknown && !self.vacant_hosts().is_empty() || self.has_unknown_site();
+        let looks_vacant = is_unknown && self.is_pinned() && !self.vacant_hosts().is_empty();
+        let is_needed = looks_vacant || self.has_unknown_site();
         if is_needed && self.now >= self.next_hostname_list {
             self.next_hostname_list = self.now + LIST_INTERVAL;
             self.effects.push(Effect::ListAgents);

@@ -44,11 +44,15 @@ impl Scheduler {
         if !template.definition.unique.is_empty() {
             self.decline_occupied_sites(&mut fitting);
         }
+        self.take_census();
         let mut demand = self.demand();
-        if self.is_pinned() {
+        if self.is_bound_to_hosts() {
             let occupied = self.remove_offers_of_occupied_hosts(&mut fitting);
-            if !occupied.is_empty() {
-                let ids = occupied.into_iter().map(|offer| offer.id).collect();
+            let ids: Vec<_> = occupied.into_iter().map(|offer| offer.id).collect();
+            if self.is_per_host() {
+                // One full machine must not make the master offer all others again and again.
+                unfit.extend(ids);
+            } else if !ids.is_empty() {
                 self.effects.push(Effect::Decline(ids));
             }
             // The other vacant hosts are no better place for these replicas.
@@ -101,11 +105,12 @@ impl Scheduler {
     }
 
     pub(super) fn request_offers(&mut self) {
-        let wants_offers = self.launchable() > 0;
+        let wants_offers = self.launchable() > 0 || self.is_probing();
         // An offer that was too small for one version may fit another, and REVIVE brings it back.
         let version = self.next_template().version.clone();
-        let seeks_other =
-            wants_offers && (self.take_freed_site() || version != self.sought_version);
+        let has_new_host = self.take_new_host();
+        let seeks_other = wants_offers
+            && (self.take_freed_site() || has_new_host || version != self.sought_version);
         if wants_offers != self.wants_offers || seeks_other {
             self.sought_version = version;
             self.wants_offers = wants_offers;
@@ -130,7 +135,9 @@ impl Scheduler {
 
     /// Whether it has several replicas, and one agent's failure would end all of them.
     pub fn has_all_on_one_agent(&self) -> bool {
-        self.live().count() > 1 && count_by_agent(self.live()).len() == 1
+        let mut agents = self.live().map(|task| &task.agent);
+        let (first, second) = (agents.next(), agents.next());
+        first.is_some() && first == second && agents.all(|agent| Some(agent) == first)
     }
 
     /// How many tasks should be launched now.
@@ -138,6 +145,7 @@ impl Scheduler {
         match self.goal {
             _ if !self.placement.backoff.remaining(self.now).is_zero() => 0,
             Goal::Once => usize::from(self.tasks.is_empty()),
+            Goal::Each => self.open_hosts().len(),
             Goal::Replicas(_) if self.is_pinned() => self.vacant_hosts().len(),
             Goal::Replicas(wanted) => {
                 let present = self.live().count() + self.old_ones_to_await() - self.duplicates();
@@ -189,6 +197,9 @@ impl Scheduler {
         let slots = slots.collect();
 
         self.placement.set_slots(self.now, slots);
+        if self.is_per_host() {
+            self.set_machines(agents.clone());
+        }
         self.confirmation.set_agents(self.now, agents);
     }
 

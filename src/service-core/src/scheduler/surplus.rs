@@ -92,7 +92,7 @@ impl Scheduler {
 
     /// Whether the user has lowered the count or changed the version since the task's launch.
     fn predates_change(&self, task: &Task) -> bool {
-        task.launch_count > Some(self.definition().replicas()) || self.is_old(&task.id)
+        task.launch_count > self.definition().replicas().count() || self.is_old(&task.id)
     }
 
     /// The IDs of `wanted` healthy replicas: at different sites, of the preferred version, then on
@@ -136,7 +136,7 @@ impl Scheduler {
         Some(all.map(|task| task.id.clone()).collect())
     }
 
-    fn is_preferred(&self, task: &Task) -> bool {
+    pub(super) fn is_preferred(&self, task: &Task) -> bool {
         self.is_old(&task.id) == (self.update == Update::Failed)
     }
 

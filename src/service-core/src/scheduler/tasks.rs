@@ -91,7 +91,7 @@ impl Scheduler {
             }
             TaskState::TaskRunning => self.task_is_alive(status, Phase::Running),
             TaskState::TaskKilling => self.task_is_alive(status, Phase::Stopping),
-            _ if matches!(self.goal, Goal::Replicas(_)) => self.replica_is_gone(status),
+            _ if self.goal.is_service() => self.replica_is_gone(status),
             _ => self.single_task_is_gone(status),
         }
     }
@@ -118,6 +118,7 @@ impl Scheduler {
             // Its exit status would not show that it ran an old build, although it has `--pull`.
             Goal::Once => !self.definition().pull,
             Goal::Replicas(wanted) => self.live().count() <= wanted,
+            Goal::Each => true,
             Goal::Stop => false,
         };
         if !never_started || task.image_source != ImageSource::Registry || !is_needed {
@@ -141,7 +142,7 @@ impl Scheduler {
             self.checked_versions.insert(self.version_of(id).to_owned());
         }
 
-        if let (Goal::Replicas(_), Some(agent)) = (self.goal, &status.agent_id) {
+        if let (true, Some(agent)) = (self.goal.is_service(), &status.agent_id) {
             self.tasks.entry(id.clone()).or_insert_with(|| Task {
                 known_since: self.now,
                 ..Task::new(id, &agent.value)
@@ -176,7 +177,7 @@ impl Scheduler {
             self.report(Report::Changed(task.clone()));
 
             // It counts as missing from now on, so its end would be too late for the delay.
-            if task.is_stopping_unhealthy() && matches!(self.goal, Goal::Replicas(_)) {
+            if task.is_stopping_unhealthy() && self.goal.is_service() {
                 self.delay_next_launch(&task.agent);
             }
         }
@@ -195,6 +196,9 @@ impl Scheduler {
         let task = self.tasks.remove(&status.task_id.value);
         if let Some(task) = &task {
             self.report(Report::Ended(task.clone(), Some(Box::new(status.clone()))));
+            if status.state() == TaskState::TaskUnreachable {
+                self.note_lost_machine(task);
+            }
         }
         if !has_failed || task.as_ref().is_some_and(|task| task.is_killed) {
             return;
@@ -217,13 +221,13 @@ impl Scheduler {
             return;
         }
 
-        // A pinned replica has no other agent.
-        if !self.is_pinned() {
+        // Such a replica has no other agent.
+        if !self.is_bound_to_hosts() {
             self.placement.backoff.blame_agent(self.now, agent);
         }
 
         let delay = self.placement.backoff.record_failure(self.now);
-        if matches!(self.goal, Goal::Replicas(wanted) if self.live().count() < wanted) {
+        if self.is_per_host() || self.live().count() < self.wanted_count() {
             self.report(Report::Backoff(delay));
         }
     }
@@ -319,7 +323,7 @@ impl Scheduler {
         for task in self.tasks.values_mut() {
             // Giving up a single task ends it, so that needs the master's verdict.
             let since = match self.goal {
-                Goal::Replicas(_) => task.unconfirmed_since,
+                Goal::Replicas(_) | Goal::Each => task.unconfirmed_since,
                 Goal::Once | Goal::Stop => task.unreachable_since,
             };
             if since.is_some_and(|since| self.now >= since + limit) {
@@ -336,7 +340,8 @@ impl Scheduler {
         for task in overdue.cloned().collect::<Vec<_>>() {
             self.note_silent_loss(&task);
             self.tasks.remove(&task.id);
-            self.report(Report::Ended(task, None));
+            self.report(Report::Ended(task.clone(), None));
+            self.note_lost_machine(&task);
             if self.goal == Goal::Once {
                 self.goal = Goal::Stop;
             }

@@ -88,15 +88,22 @@ impl Scheduler {
 
     /// Whether no replica is missing or stopping, and all new ones have been healthy for a while.
     pub(super) fn is_stable(&self, wanted: usize) -> bool {
+        if self.is_per_host() {
+            return self.are_hosts_stable();
+        }
         self.tasks.len() >= wanted
             && self.vacant_hosts().is_empty()
             && self.tasks.values().all(|task| {
                 if self.is_old(&task.id) {
                     task.phase != Phase::Stopping
                 } else {
-                    self.is_healthy(task) && self.now >= task.changed_at + STABLE_AFTER
+                    self.is_proven(task)
                 }
             })
+    }
+
+    pub(super) fn is_proven(&self, task: &Task) -> bool {
+        self.is_healthy(task) && self.now >= task.changed_at + STABLE_AFTER
     }
 
     /// How many new replicas may start now, before old ones stop.
@@ -107,8 +114,7 @@ impl Scheduler {
         }
 
         let new = || self.live().filter(|task| !self.is_old(&task.id));
-        let is_proven =
-            |task: &Task| self.is_healthy(task) && self.now >= task.changed_at + STABLE_AFTER;
+        let is_proven = |task: &Task| self.is_proven(task);
         // A version that never works gets one launch, however large the surge is.
         if surge > 1 && new().any(is_proven) && new().all(|task| task.healthy != Some(false)) {
             let allowed = (wanted + surge).saturating_sub(self.tasks.len());
@@ -245,7 +251,7 @@ impl Scheduler {
         }
     }
 
-    fn report_wait(&mut self, agent: String, report: Report) {
+    pub(super) fn report_wait(&mut self, agent: String, report: Report) {
         if self.awaited_agent.as_ref() != Some(&agent) {
             self.awaited_agent = Some(agent);
             self.report(report);

@@ -42,14 +42,24 @@ struct Site {
 impl Site {
     /// Two teams have a service `web`. Most clusters also have services that cannot move.
     fn new(seed: u64) -> Self {
+        Self::with(seed, false)
+    }
+
+    /// With `has_monitor`, one more service has a replica on each machine.
+    fn with(seed: u64, has_monitor: bool) -> Self {
         let mut world = World::new(seed, true);
         (world.pace, world.check_pace, world.kill_delay) = (3, 6, 3);
         let agents = 2 + world.below(3);
         let selected = 1 + usize::from(agents > 2 && world.one_in(3));
 
         let first_volume = world.below(selected);
-        let plans = choose_services(&mut world, agents, selected, first_volume);
-        let replicas: usize = plans.iter().map(|(_, _, wanted, ..)| wanted).sum();
+        let mut plans = choose_services(&mut world, agents, selected, first_volume);
+        if has_monitor {
+            let outside = agents - selected;
+            plans.insert(0, ("monitor", String::new(), outside, "v1", Shape::PerHost));
+        }
+        let in_rack = |plan: &Plan| selected * usize::from(plan.4 == Shape::PerHost);
+        let replicas: usize = plans.iter().map(|plan| plan.2 + in_rack(plan)).sum();
         let is_tight = world.one_in(3);
         for agent in 0..agents {
             let spare = if is_tight { 0 } else { world.below(4) };
@@ -116,7 +126,8 @@ impl Site {
                 .filter(|one| one.agent < self.operator.selected)
                 .count();
             let allowed = usize::from(service.wanted > 1 || service.is_pinned());
-            service.spared(&world) == service.wanted && in_rack <= allowed
+            let is_spread = in_rack <= allowed || service.shape == Shape::PerHost;
+            service.spared(&world) == service.full_count(&world) && is_spread
         })
     }
 
@@ -140,6 +151,40 @@ impl Site {
             self.services.iter_mut().for_each(Service::repair);
             self.run(10);
         }
+    }
+
+    /// Afterwards it undrains the agents, and waits for all services.
+    fn drain_under_faults(&mut self) {
+        let start = self.below(3);
+        for fault in 0..3 + self.below(6) {
+            if fault == start {
+                self.operator.start();
+            }
+            self.inject_fault();
+            let pause = self.below(20);
+            self.run(pause);
+        }
+
+        // More room does not help a fixed port, so a drain and its update could still deadlock.
+        self.add_room(self.operator.selected);
+        if self.is_blocked {
+            self.run(300);
+            self.operator.give_up();
+        } else {
+            self.finish_drain();
+            assert!((0..self.operator.selected).all(|agent| self.world().is_drained(agent)));
+        }
+
+        self.add_room(0);
+        self.world().deactivated.clear();
+        for agent in &mut self.world().agents {
+            agent.drained_until = seconds(0);
+        }
+        self.settle("the end of the updates", |site| {
+            site.services
+                .iter()
+                .all(|one| one.is_complete(&site.world()))
+        });
     }
 
     fn finish_drain(&mut self) {
@@ -231,38 +276,8 @@ fn no_service_is_two_replicas_short_and_drains_and_updates_finish() {
 
     for seed in seeds.clone() {
         let mut site = Site::new(seed);
-        let start = site.below(3);
-        for fault in 0..3 + site.below(6) {
-            if fault == start {
-                site.operator.start();
-            }
-            site.inject_fault();
-            let pause = site.below(20);
-            site.run(pause);
-        }
-
-        // More room does not help a fixed port, so a drain and its update could still deadlock.
-        site.add_room(site.operator.selected);
-        if site.is_blocked {
-            site.run(300);
-            site.operator.give_up();
-        } else {
-            site.finish_drain();
-            assert!((0..site.operator.selected).all(|agent| site.world().is_drained(agent)));
-            racks += u64::from(site.operator.selected > 1);
-        }
-
-        site.add_room(0);
-        site.world().deactivated.clear();
-        for agent in &mut site.world().agents {
-            agent.drained_until = seconds(0);
-        }
-        site.settle("the end of the updates", |site| {
-            site.services
-                .iter()
-                .all(|one| one.is_complete(&site.world()))
-        });
-
+        site.drain_under_faults();
+        racks += u64::from(!site.is_blocked && site.operator.selected > 1);
         moves += site.operator.moves;
         group_moves += site.operator.group_moves;
         pins.append(&mut site.operator.pins);
@@ -333,5 +348,12 @@ fn the_drain_of_a_healthy_cluster_needs_no_more_room() {
 
     for pin in [Pin::Volume, Pin::Labels, Pin::Room] {
         assert!(pins.contains(&pin), "no seed has a replica with {pin:?}");
+    }
+}
+
+#[test]
+fn a_replica_on_each_machine_holds_up_no_drain_and_returns_after_it() {
+    for seed in seeds(8) {
+        Site::with(seed, true).drain_under_faults();
     }
 }

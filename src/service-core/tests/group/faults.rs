@@ -67,6 +67,12 @@ impl World {
         self.drain(agent, until);
     }
 
+    fn toggle_deactivation(&mut self) {
+        let agent = self.below(AGENTS);
+        let is_deactivated = !self.deactivated.remove(&agent) && self.deactivated.insert(agent);
+        self.log(format_args!("node{agent} is deactivated: {is_deactivated}"));
+    }
+
     fn harm_replica(&mut self) {
         let (index, kind) = (self.below(self.replicas.len().max(1)), self.below(4));
         let Some(replica) = self.replicas.get_mut(index) else {
@@ -91,6 +97,10 @@ impl Simulation {
             if !self.world().one_in(4) {
                 faults.extend(std::iter::repeat_n(*fault, *weight));
             }
+        }
+
+        if self.varies_machines {
+            faults.extend([(|all| all.world().toggle_deactivation()) as Fault; 5]);
         }
 
         let count = 6 + self.world().below(14);
@@ -232,6 +242,7 @@ impl Simulation {
             5 | 6 => {
                 table.replicas = world.random_scale(table.name);
                 table.is_stopped = world.one_in(3);
+                table.is_per_host ^= self.varies_machines && table.name != DB && world.one_in(2);
                 table.surge = world.pick(&[0, 1, 1, 3]);
             }
             _ if table.name == DB => table.move_to_other_hosts(),

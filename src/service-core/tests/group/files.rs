@@ -5,7 +5,7 @@ use std::fmt;
 use std::rc::Rc;
 
 use service_core::Definition;
-use service_core::definition::{Definitions, file};
+use service_core::definition::{Definitions, Replicas, file};
 
 /// The size of a group's cluster.
 pub const AGENTS: usize = 4;
@@ -30,7 +30,8 @@ pub struct Table {
     pub first_host: usize,
     /// It has a count of 0, and keeps the hosts of `replicas`.
     pub is_stopped: bool,
-    /// These two are not for `db`.
+    /// These three are not for `db`. With `is_per_host`, `replicas` and `surge` have no effect.
+    pub is_per_host: bool,
     pub is_unique: bool,
     pub surge: usize,
 }
@@ -41,6 +42,7 @@ pub fn hostname(agent: usize) -> String {
 
 impl Table {
     pub fn of(definition: &Definition) -> Self {
+        let count = definition.replicas().count().unwrap_or(AGENTS);
         Self {
             name: [API, DB, WEB]
                 .into_iter()
@@ -48,8 +50,9 @@ impl Table {
                 .unwrap(),
             release: definition.command[1].parse().unwrap(),
             is_broken: definition.command[0] == BROKEN,
-            replicas: definition.replicas().max(definition.hosts().len()),
-            is_stopped: definition.replicas() == 0,
+            replicas: count.max(definition.hosts().len()),
+            is_stopped: definition.is_stopped(),
+            is_per_host: definition.is_per_host(),
             is_unique: !definition.unique.is_empty(),
             surge: definition.surge(),
             first_host: 2 * usize::from(definition.hosts().contains(&*hostname(2))),
@@ -57,7 +60,11 @@ impl Table {
     }
 
     pub fn wanted(&self) -> usize {
-        if self.is_stopped { 0 } else { self.replicas }
+        match (self.is_stopped, self.is_per_host) {
+            (true, _) => 0,
+            (false, true) => AGENTS,
+            (false, false) => self.replicas,
+        }
     }
 
     pub fn hosts(&self) -> std::ops::Range<usize> {
@@ -72,10 +79,17 @@ impl Table {
         if self.is_broken { BROKEN } else { "serve" }
     }
 
+    fn replicas(&self) -> Replicas {
+        match self.is_per_host && !self.is_stopped {
+            true => Replicas::Each,
+            false => Replicas::Count(self.wanted() as u16),
+        }
+    }
+
     fn toml(&self) -> String {
-        let (name, replicas, release) = (self.name, self.wanted(), self.release);
+        let (name, replicas, release) = (self.name, self.replicas(), self.release);
         let mut text = format!(
-            "[{name}]\nuser = 'nobody'\nrole = '{name}'\nreplicas = {replicas}\n\
+            "[{name}]\nuser = 'nobody'\nrole = '{name}'\nreplicas = '{replicas}'\n\
              health-cmd = 'true'\ncommand = ['{}', '{release}']\n",
             self.program()
         );
@@ -83,7 +97,9 @@ impl Table {
             let hosts: Vec<_> = self.hosts().map(hostname).collect();
             text += &format!("volume = ['{VOLUME}:/db']\non = {hosts:?}\n");
         } else {
-            text += &format!("surge = {}\n", self.surge);
+            if !self.is_per_host {
+                text += &format!("surge = {}\n", self.surge);
+            }
             text += ["", "unique = 'hostname'\n"][usize::from(self.is_unique)];
         }
         text
@@ -93,7 +109,7 @@ impl Table {
 impl fmt::Debug for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (name, program, release) = (self.name, self.program(), self.release);
-        write!(f, "{} x {name} '{program} {release}'", self.wanted())?;
+        write!(f, "{} x {name} '{program} {release}'", self.replicas())?;
         if name == DB {
             write!(f, " from {}", hostname(self.first_host))
         } else {
@@ -109,7 +125,7 @@ pub fn parse(tables: &[Table]) -> Rc<Definitions> {
 }
 
 /// A service with a health check, from long options and a program, without quotes.
-pub fn command_line(name: &str, replicas: Option<u16>, line: &str) -> Definition {
+pub fn command_line(name: &str, replicas: Option<Replicas>, line: &str) -> Definition {
     let (options, program) = line.split_once("-- ").unwrap();
     let mut keys = BTreeMap::<_, Vec<_>>::new();
     for option in options.split("--").skip(1) {
@@ -117,9 +133,9 @@ pub fn command_line(name: &str, replicas: Option<u16>, line: &str) -> Definition
         keys.entry(words.next().unwrap()).or_default().extend(words);
     }
 
-    let count = replicas.unwrap_or(1);
+    let count = replicas.unwrap_or(Replicas::Count(1));
     let mut text = format!(
-        "[{name}]\nuser = 'nobody'\nreplicas = {count}\nhealth-cmd = 'true'\ncommand = ['{program}']\n"
+        "[{name}]\nuser = 'nobody'\nreplicas = '{count}'\nhealth-cmd = 'true'\ncommand = ['{program}']\n"
     );
     for (key, values) in keys {
         text += &match values[..] {

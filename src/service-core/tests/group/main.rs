@@ -40,8 +40,7 @@ fn seeds(default: u64) -> std::ops::Range<u64> {
     first..first + setting("RUN_SEEDS", default)
 }
 
-fn run(seed: u64, is_traced: bool) -> Outcome {
-    let mut simulation = Simulation::new(seed, is_traced);
+fn run(mut simulation: Simulation) -> Outcome {
     let result = catch_unwind(AssertUnwindSafe(|| {
         simulation.inject_faults();
         simulation.recover();
@@ -52,15 +51,14 @@ fn run(seed: u64, is_traced: bool) -> Outcome {
     std::mem::take(&mut simulation.world().outcome)
 }
 
-#[test]
-fn a_group_harms_no_service_under_faults_and_converges_after_them() {
-    let seeds = seeds(DEFAULT_SEEDS);
-    let (first, count) = (seeds.start, seeds.end - seeds.start);
+/// Returns how many seeds took each path. `new` takes a seed, and whether to trace it.
+fn run_seeds(seeds: std::ops::Range<u64>, new: fn(u64, bool) -> Simulation) -> BTreeMap<Path, u64> {
+    let count = seeds.end - seeds.start;
     let mut seeds_with = BTreeMap::<Path, u64>::new();
     let mut failures = Vec::new();
 
     for seed in seeds {
-        let outcome = run(seed, false);
+        let outcome = run(new(seed, false));
         for path in outcome.paths {
             *seeds_with.entry(path).or_default() += 1;
         }
@@ -69,7 +67,7 @@ fn a_group_harms_no_service_under_faults_and_converges_after_them() {
         }
         // A trace costs more than the run, so only the first failure is repeated with one.
         if failures.is_empty() {
-            println!("Seed {seed}:\n{}", run(seed, true).trace);
+            println!("Seed {seed}:\n{}", run(new(seed, true)).trace);
         }
         failures.push(format!("seed {seed}: {}", outcome.violations.join("; ")));
     }
@@ -81,9 +79,27 @@ fn a_group_harms_no_service_under_faults_and_converges_after_them() {
         failures.len(),
         failures.join("\n")
     );
+    seeds_with
+}
+
+#[test]
+fn a_group_harms_no_service_under_faults_and_converges_after_them() {
+    let seeds = seeds(DEFAULT_SEEDS);
+    let seeds_with = run_seeds(seeds.clone(), Simulation::new);
     // Other ranges may miss a rare path by chance.
-    if first == 0 && count >= DEFAULT_SEEDS {
-        assert_coverage(&seeds_with, count);
+    if seeds.start == 0 && seeds.end >= DEFAULT_SEEDS {
+        assert_coverage(&seeds_with, seeds.end);
+    }
+}
+
+#[test]
+fn a_group_keeps_one_replica_on_each_machine_under_faults() {
+    let seeds = seeds(DEFAULT_SEEDS / 3);
+    let seeds_with = run_seeds(seeds.clone(), Simulation::with_each);
+    if seeds.start == 0 && seeds.end >= DEFAULT_SEEDS / 3 {
+        for path in [Path::ReplacedOnHost, Path::UpdateFailed, Path::Converged] {
+            assert!(seeds_with.contains_key(&path), "no seed takes {path:?}");
+        }
     }
 }
 

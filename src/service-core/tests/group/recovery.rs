@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use outcomes::declared;
 use outcomes::version::FAILED_VERSION_LABEL;
 use proto::mesos::v1::TaskState;
 use service_core::template::Template;
@@ -145,6 +146,7 @@ impl World {
             machine.without_master_until = self.now;
             machine.without_zookeeper_until = self.now;
         }
+        self.deactivated.clear();
         for agent in &mut self.agents {
             (agent.away_until, agent.drained_until) = (self.now, self.now);
         }
@@ -189,7 +191,7 @@ impl World {
         } else {
             self.capacity[0]
         };
-        let has_spare_agent = slots * (AGENTS - 1) >= applied.replicas;
+        let has_spare_agent = !applied.is_per_host && slots * (AGENTS - 1) >= applied.replicas;
         let (id, agent) = (self.replicas[index].id.clone(), self.replicas[index].agent);
         let version = self.replicas[index].version().to_owned();
         let count = self.serving(&version).count();
@@ -229,6 +231,8 @@ impl World {
         // A crash of a good version also ends an update.
         let may_be_old =
             self.has_failed_update(name) && self.facts[name].failed_versions.contains(version);
+        let mut labels = framework.info.labels.iter();
+        let count = labels.find(|label| label.key == declared::framework_key(name));
 
         if connected.next().is_some() || replicas().any(|one| one.framework.id != framework.info.id)
         {
@@ -243,6 +247,10 @@ impl World {
             Some("a replica is on a host that is not named")
         } else if table.is_unique && !may_be_old && self.has_shared_host(name) {
             Some("two replicas share a host")
+        } else if table.is_per_host && self.has_shared_host(name) {
+            Some("a host has no replica")
+        } else if count.is_none_or(|label| label.value != table.wanted().to_string()) {
+            Some("its label has another count")
         } else if !framework.is_suppressed || self.has_offers() {
             Some("it still gets offers")
         } else {

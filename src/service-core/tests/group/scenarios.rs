@@ -2,6 +2,7 @@
 //! kill.
 
 mod control;
+mod each;
 mod script;
 mod updates;
 mod volumes;

@@ -19,6 +19,8 @@ pub struct Simulation {
     pub size: usize,
     /// The operator's repository, with the latest commit last.
     pub commits: Vec<Vec<Table>>,
+    /// Services change between a count and `each`, and agents get deactivated.
+    pub varies_machines: bool,
 }
 
 impl Simulation {
@@ -50,6 +52,7 @@ impl Simulation {
                 replicas: world.random_scale(name),
                 first_host: 0,
                 is_stopped: world.one_in(8),
+                is_per_host: false,
                 is_unique: *name != DB && world.one_in(3),
                 surge: world.pick(&[0, 1, 1, 3]),
             });
@@ -64,7 +67,21 @@ impl Simulation {
             starts: std::array::from_fn(|machine| (machine < size).then_some(Duration::ZERO)),
             size,
             commits: vec![tables],
+            varies_machines: false,
         }
+    }
+
+    /// It has the service `web`, with a replica on each machine.
+    pub fn with_each(seed: u64, is_traced: bool) -> Self {
+        let mut simulation = Self::new(seed, is_traced);
+        let mut world = simulation.world.borrow_mut();
+        let last = simulation.commits[0].last_mut().unwrap();
+        world.facts.remove(last.name);
+        world.facts.insert(WEB, Facts::default());
+        drop(world);
+        (last.name, last.is_per_host) = (WEB, true);
+        simulation.varies_machines = true;
+        simulation
     }
 
     pub fn world(&self) -> RefMut<'_, World> {

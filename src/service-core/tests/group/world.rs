@@ -46,6 +46,7 @@ pub enum Path {
     HeldReleased,
     RefusedMove,
     Replaced,
+    ReplacedOnHost,
     KilledSurplus,
     UpdateComplete,
     UpdateFailed,

@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::Cluster;
 use crate::mesos::client::Server;
-use crate::mesos::model::{AgentReport, Task};
+use crate::mesos::model::{Agent, AgentReport, Task};
 use crate::mesos::output::{counted, note};
 use crate::mesos::{Failure, Kind};
 
@@ -54,36 +54,63 @@ pub async fn read<T: DeserializeOwned>(
     }
 }
 
-async fn state(mut agent: Server, master: Server, id: String) -> Result<AgentReport, Failure> {
-    agent.access.timeout.get_or_insert(TIMEOUT / 3);
-    read(agent, master, &id, "/state").await
+/// Sends one request to each agent, a few at a time. Returns the responses that came in time.
+async fn ask_all<T: Send + 'static, F>(
+    cluster: &Cluster,
+    agents: &[&Agent],
+    request: impl Fn(Server, String) -> F,
+) -> Vec<T>
+where
+    F: Future<Output = Result<T, Failure>> + Send + 'static,
+{
+    let deadline = Instant::now() + cluster.master.access.timeout.unwrap_or(TIMEOUT);
+    let (mut waiting, mut asked, mut responses) = (agents.iter(), JoinSet::new(), Vec::new());
+    loop {
+        for agent in waiting.by_ref().take(PARALLEL - asked.len()) {
+            let mut server = cluster.agent(agent);
+            server.access.timeout.get_or_insert(TIMEOUT / 3);
+            asked.spawn(request(server, agent.id.clone()));
+        }
+        let Ok(Some(response)) = timeout_at(deadline, asked.join_next()).await else {
+            return responses;
+        };
+        responses.extend(response.ok().and_then(Result::ok));
+    }
+}
+
+/// The selected tasks of these agents, and the number of agents that did not answer.
+pub async fn tasks_on(
+    cluster: &Cluster,
+    agents: &[&Agent],
+    is_selected: impl Fn(&Task) -> bool + Clone + Send + 'static,
+) -> (Vec<Task>, usize) {
+    let request = |agent: Server, id: String| {
+        let (master, is_selected) = (cluster.master.clone(), is_selected.clone());
+        async move {
+            let report: AgentReport = read(agent, master, &id, "/state").await?;
+            Ok(Vec::from_iter(report.into_tasks().filter(is_selected)))
+        }
+    };
+    let responses = ask_all(cluster, agents, request).await;
+    let unanswered = agents.len() - responses.len();
+    (responses.into_iter().flatten().collect(), unanswered)
+}
+
+/// The tasks of these agents with reasons and messages, and the number of agents that did not
+/// answer. Only the v1 API has those, which may need the password. So name only the agents that
+/// have had the task in question.
+pub async fn explained_on(cluster: &Cluster, agents: &[&Agent]) -> (Vec<Task>, usize) {
+    let request = |agent: Server, _| async move { agent.explained_tasks().await };
+    let responses = ask_all(cluster, agents, request).await;
+    let unanswered = agents.len() - responses.len();
+    (responses.into_iter().flatten().collect(), unanswered)
 }
 
 /// The agents' tasks whose ID or name has this prefix, the newest last.
 pub async fn search(cluster: &Cluster, prefix: &str) -> Result<Vec<Task>, Failure> {
-    let agents = cluster.agents().await?;
-    let deadline = Instant::now() + cluster.master.access.timeout.unwrap_or(TIMEOUT);
-    let (mut waiting, mut unanswered) = (agents.iter(), agents.len());
-    let (mut asked, mut found) = (JoinSet::new(), Vec::<Task>::new());
-    loop {
-        for agent in waiting.by_ref().take(PARALLEL - asked.len()) {
-            asked.spawn(state(
-                cluster.agent(agent),
-                cluster.master.clone(),
-                agent.id.clone(),
-            ));
-        }
-        let Ok(Some(response)) = timeout_at(deadline, asked.join_next()).await else {
-            break;
-        };
-        let Ok(Ok(state)) = response else { continue };
-        unanswered -= 1;
-        let tasks = state.into_tasks();
-        found
-            .extend(tasks.filter(|task: &Task| {
-                task.id.starts_with(prefix) || task.name.starts_with(prefix)
-            }));
-    }
+    let (agents, prefix) = (cluster.agents().await?, prefix.to_owned());
+    let begins = move |task: &Task| task.id.starts_with(&prefix) || task.name.starts_with(&prefix);
+    let (mut found, unanswered) = tasks_on(cluster, &Vec::from_iter(&agents), begins).await;
     if found.is_empty() && unanswered > 0 {
         note(&format!(
             "Warning: {} could not be searched for ended tasks",

@@ -3,8 +3,10 @@
 mod addresses;
 mod advice;
 mod diff;
+mod endings;
 mod forgotten;
 mod import;
+mod machines;
 mod stored_image;
 mod wait;
 
@@ -18,6 +20,7 @@ use proto::mesos::TaskState;
 use serde::Serialize;
 
 use self::addresses::Address;
+use self::endings::Ending;
 use super::task;
 use crate::mesos::client::Scope;
 use crate::mesos::cluster::names::{self, Named};
@@ -32,6 +35,8 @@ use crate::mesos::run::control;
 use crate::mesos::settings::options::Options;
 use crate::mesos::{Failure, Kind};
 
+/// The state of a service that has a replica on each machine, while no active agent matches.
+const NO_AGENT: &str = "no-agent";
 const DIFF_WAIT: Duration = Duration::from_secs(600);
 
 #[derive(clap::Subcommand)]
@@ -103,6 +108,7 @@ impl From<outcomes::Service> for Service {
                 0 => "stopped",
                 _ => "stopping",
             },
+            (true, 0) if summary.per_host && expected == 0 => NO_AGENT,
             (true, _) if summary.healthy < expected.max(summary.replicas) => "starting",
             (true, 0) => "completed",
             (true, _) => "healthy",
@@ -120,7 +126,12 @@ impl From<outcomes::Service> for Service {
 
 /// Another framework declares a count of 0 to remove its service.
 fn is_told_to_stop(summary: &outcomes::Service) -> bool {
-    summary.wanted == Some(0) && summary.runner.is_some()
+    wants_none(summary) && summary.runner.is_some()
+}
+
+/// A count that follows the machines is no order to stop.
+fn wants_none(summary: &outcomes::Service) -> bool {
+    summary.wanted == Some(0) && !summary.per_host
 }
 
 impl Named for Service {
@@ -136,6 +147,7 @@ impl Named for Service {
             || self.expected() > 0
             || !self.summary.problems.is_empty()
             || is_told_to_stop(&self.summary)
+            || self.summary.per_host
     }
     fn detail(&self) -> String {
         let state = self.state_in_words();
@@ -185,6 +197,8 @@ impl Service {
     fn kind(&self) -> &'static str {
         if self.summary.presumed_job || self.summary.declared_job {
             "job"
+        } else if self.summary.per_host {
+            "per-host"
         } else {
             "service"
         }
@@ -234,9 +248,15 @@ impl Command {
             } => {
                 let mut cluster = Cluster::find(options).await?;
                 let waiting = wait::wait(&mut cluster, &service, framework.as_deref());
-                let (id, result) = wait::at_most(limit, &service, waiting).await?;
-                show(&cluster, &id, None).await?;
-                result
+                let (name, result) = match wait::at_most(limit, &service, waiting).await {
+                    Ok((id, result)) => {
+                        show(&cluster, &id, None).await?;
+                        (id, result)
+                    }
+                    Err(failure) if failure.kind == Kind::WaitExpired => (service, Err(failure)),
+                    Err(failure) => return Err(failure),
+                };
+                advice::with_failed_replicas(&cluster, &[name], result).await
             }
             Self::Diff { path, names, wait } => {
                 let wait = wait.map(|limit| limit.unwrap_or(DIFF_WAIT));
@@ -411,12 +431,12 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
         /// Unless this is 0, healthy replicas may be missing from `addresses`.
         recovering_agents: usize,
         tasks: Vec<&'a Task>,
-        ended_tasks: Vec<&'a Task>,
+        ended_tasks: Vec<Ending>,
     }
 
     let (mut services, recovering_before) = read(cluster, framework, Some(typed)).await?;
     hide_namesake_jobs(&mut services, typed);
-    let service = names::find(&services, typed)?;
+    let mut service = Service::from(names::find(&services, typed)?.summary.clone());
     let summary = &service.summary;
     let scope = Scope {
         service: Some(&summary.name),
@@ -425,12 +445,15 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
     let mut snapshot = cluster.snapshot_of(scope).await?;
     (cluster.master.mark_disconnected(&mut snapshot.agents)).await?;
     mark_out_of_contact(&mut snapshot);
-    let (tasks, mut ended_tasks): (Vec<_>, Vec<_>) = snapshot
+    let (tasks, ended): (Vec<_>, Vec<_>) = snapshot
         .tasks
         .iter()
         .filter(|task| task.framework_id == summary.framework_id && task.service == summary.name)
         .partition(|task| task.is_current());
-    ended_tasks.reverse();
+    let ended_tasks = endings::of_service(cluster, summary, &snapshot, (&tasks, &ended)).await?;
+    let uncounted = ended_tasks.iter().filter(|one| one.is_uncounted_failure());
+    service.summary.recent_failures += uncounted.count();
+    let (service, summary) = (&service, &service.summary);
     let addresses = addresses::of_healthy(&tasks, &snapshot.agents);
 
     if cluster.format == Format::Json {
@@ -477,7 +500,7 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
         ("Remedy", &advice::remedy(service).unwrap_or_default()),
     ])?;
     task::table(tasks).section("Tasks", BRIEF, cluster.format)?;
-    task::table(ended_tasks).section("Ended tasks", BRIEF, cluster.format)
+    endings::table(&ended_tasks).section("Ended tasks", BRIEF, cluster.format)
 }
 
 fn mark_out_of_contact(snapshot: &mut Snapshot) {

@@ -29,6 +29,9 @@ pub async fn read_once(master: &Server, names: &[&str]) -> Result<Lists, Failure
     let agents = agents.into_iter().map(|agent| Agent {
         is_recovering: agent.state == AgentState::Recovering,
         is_away: agent.is_away(),
+        is_active: agent.state == AgentState::Active,
+        is_drained: agent.drain_info.is_some(),
+        attributes: agent.attributes,
         id: agent.id,
         hostname: agent.hostname,
         pid: agent.pid,

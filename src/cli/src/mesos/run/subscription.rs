@@ -44,7 +44,8 @@ pub fn framework_info(
     failover_timeout: Duration,
 ) -> Result<FrameworkInfo, Failure> {
     use capability::Type::{
-        GpuResources, MultiRole, PartitionAware, ReservationRefinement, TaskKillingState,
+        GpuResources, MultiRole, PartitionAware, RegionAware, ReservationRefinement,
+        TaskKillingState,
     };
     let own_name = || Some(User::from_uid(geteuid()).ok()??.name);
     let user = definition.user.clone().or_else(own_name);
@@ -55,6 +56,11 @@ pub fn framework_info(
         ReservationRefinement,
         TaskKillingState,
     ];
+    // Without these, the master keeps some machines from a framework.
+    let for_all_machines = match definition.is_per_host() {
+        true => vec![GpuResources, RegionAware],
+        false => Vec::from_iter(definition.gpus.map(|_| GpuResources)),
+    };
     Ok(FrameworkInfo {
         name,
         user: user.ok_or_else(|| Failure::new("Your user ID has no name: use --user"))?,
@@ -67,7 +73,7 @@ pub fn framework_info(
         failover_timeout: Some(failover_timeout.as_secs_f64()),
         capabilities: capabilities
             .into_iter()
-            .chain(definition.gpus.map(|_| GpuResources))
+            .chain(for_all_machines)
             .map(|kind| Capability {
                 r#type: Some(kind.into()),
             })

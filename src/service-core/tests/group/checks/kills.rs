@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use outcomes::fit;
 use outcomes::update::STABLE_SECONDS;
 use service_core::Definition;
 use service_core::placement::Launch;
@@ -12,7 +13,7 @@ use service_core::template::Template;
 
 use crate::cluster::Replica;
 use crate::files::hostname;
-use crate::world::{TERMINAL, World, seconds};
+use crate::world::{Path, TERMINAL, World, seconds};
 
 /// A scheduler confirms a kill with a list of the agents and a reconciliation. It cannot know of
 /// a change after that list, or of one whose update is still queued at the agent.
@@ -98,6 +99,7 @@ impl World {
                 // The master forgets the kill of an unreachable task, which may return.
                 Effect::Report(Report::Ended(task, _)) => {
                     witness.condemned.remove(&task.id);
+                    self.note_lost_machine(witness, task);
                 }
                 // A single task is killed when its user says so.
                 Effect::Kill(task) if witness.definition.replicas.is_some() => {
@@ -105,6 +107,19 @@ impl World {
                 }
                 _ => {}
             }
+        }
+    }
+
+    /// With a replica on each machine, lost machines can fail an update.
+    fn note_lost_machine(&mut self, witness: &Witness, task: &Task) {
+        let is_lost = self
+            .replicas
+            .iter()
+            .any(|one| one.id == task.id && !self.is_connected(one.agent));
+        let facts = self.facts.get_mut(&*witness.definition.name);
+        if let Some(facts) = facts.filter(|_| is_lost && witness.definition.is_per_host()) {
+            let version = outcomes::version::of_task(&task.id);
+            facts.failed_versions.extend(version.map(str::to_owned));
         }
     }
 
@@ -117,10 +132,13 @@ impl World {
     ) {
         let is_repeated = !witness.condemned.insert(task.id.clone());
         let may_lack_one = is_update || is_repeated && core.update_state() == Update::Rolling;
-        let needed = witness
-            .definition
-            .replicas()
-            .saturating_sub(may_lack_one.into());
+        let is_needed = match witness.definition.replicas().count() {
+            Some(count) => self.others(witness).count() + usize::from(may_lack_one) < count,
+            None => self.unserved_hosts(witness) > usize::from(may_lack_one),
+        };
+        if is_update && witness.definition.is_per_host() {
+            self.took(Path::ReplacedOnHost);
+        }
 
         let victim = self.replicas.iter().find(|one| one.id == task.id);
         // A replica that was last seen healthy may return from a partition.
@@ -128,7 +146,7 @@ impl World {
         let is_serving = |one: &Replica| !is_repeated && witness.knows_as_serving(one);
         let healthy = victim.filter(|one| seems_healthy(one) || is_serving(one));
         let fault = healthy.and_then(|victim| match is_update {
-            _ if self.others(witness).count() < needed => Some("although it is needed"),
+            _ if is_needed => Some("although it is needed"),
             _ if !is_serving(victim) => None,
             true => self.fault_of_replacement(witness, core, victim),
             false => fault_of_surplus(&witness.definition, victim),
@@ -143,9 +161,9 @@ impl World {
     fn check_launch_rules(&mut self, witness: &Witness, core: &Scheduler, launch: &Launch) {
         let (definition, agent) = (&witness.definition, &launch.tasks[0].0.agent_id.value);
         let beside = core.live().filter(|task| task.agent == *agent).count();
-        let extra = core.live().count().saturating_sub(definition.replicas());
-        let is_unique = !definition.unique.is_empty();
-        let fault = if definition.replicas() == 0 {
+        let extra = core.live().count().saturating_sub(core.wanted_count());
+        let is_unique = !definition.unique.is_empty() || definition.is_per_host();
+        let fault = if definition.is_stopped() {
             "although it is stopped"
         } else if is_unique && beside > 1 {
             "beside another replica"
@@ -163,6 +181,26 @@ impl World {
         own.filter(|replica| witness.may_count(replica))
     }
 
+    /// Whether the agent has been active for so long that the scheduler must know it.
+    fn is_known_as_active(&self, witness: &Witness, agent: usize) -> bool {
+        let since = self.agents[agent].active_since;
+        since.is_some_and(|since| since + NEWS_DELAY * 2 < witness.listed_at)
+    }
+
+    /// For a service that has a replica on each machine.
+    fn unserved_hosts(&self, witness: &Witness) -> usize {
+        let hosts = (0..self.agents.len()).filter(|agent| {
+            self.is_known_as_active(witness, *agent)
+                && fit::allow(
+                    &witness.definition.on,
+                    &hostname(*agent),
+                    &self.attributes(*agent),
+                )
+                && !self.others(witness).any(|replica| replica.agent == *agent)
+        });
+        hosts.count()
+    }
+
     fn fault_of_replacement(
         &self,
         witness: &Witness,
@@ -174,7 +212,10 @@ impl World {
             witness.may_count(replica) && replica.first_healthy.is_some_and(is_stable)
         };
         let mut new = self.replicas.iter().filter(|replica| {
-            replica.version() == witness.version && core.live().any(|task| task.id == replica.id)
+            let is_absent = witness.definition.is_per_host()
+                && !self.is_known_as_active(witness, replica.agent);
+            let is_live = core.live().any(|task| task.id == replica.id);
+            replica.version() == witness.version && is_live && !is_absent
         });
 
         if victim.version() == witness.version {
@@ -191,6 +232,6 @@ impl World {
 
 fn fault_of_surplus(definition: &Definition, victim: &Replica) -> Option<&'static str> {
     let is_named =
-        definition.replicas() > 0 && definition.hosts().contains(&*hostname(victim.agent));
+        !definition.is_stopped() && definition.hosts().contains(&*hostname(victim.agent));
     (is_named && victim.volume().is_some()).then_some("as a surplus on a named host")
 }

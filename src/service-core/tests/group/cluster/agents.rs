@@ -32,6 +32,7 @@ pub struct Agent {
     pub drained_until: Duration,
     pub unreachable_at: Duration,
     pub rack: String,
+    pub active_since: Option<Duration>,
 }
 
 impl World {
@@ -99,6 +100,10 @@ impl World {
     }
 
     pub(super) fn advance_agent(&mut self, agent: usize) {
+        let is_active = self.is_active(agent);
+        let state = &mut self.agents[agent];
+        state.active_since = is_active.then(|| state.active_since.unwrap_or(self.now));
+
         let state = &self.agents[agent];
         match state.standing {
             Standing::Connected => {}

@@ -23,6 +23,7 @@ impl World {
             pid: String::new(),
             is_recovering: agent.standing == Standing::Recovering,
             is_away: agent.standing != Standing::Connected,
+            ..lists::Agent::default()
         });
         listed.filter(|_| self.has_registry()).collect()
     }

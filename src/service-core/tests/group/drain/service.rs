@@ -21,6 +21,8 @@ pub enum Shape {
     Volumes {
         first: usize,
     },
+    /// It has a replica on each machine. Its `wanted` counts those outside the drained rack.
+    PerHost,
 }
 
 pub struct Service {
@@ -41,8 +43,12 @@ pub type Plan = (&'static str, String, usize, &'static str, Shape);
 impl Service {
     pub fn new(world: Rc<RefCell<World>>, (name, options, wanted, program, shape): Plan) -> Self {
         let line = format!("{options} -- {program}");
+        let goal = match shape {
+            Shape::PerHost => Goal::Each,
+            _ => Goal::Replicas(wanted),
+        };
         Self {
-            team: Team::new(world, name, Goal::Replicas(wanted), &line),
+            team: Team::new(world, name, goal, &line),
             shape,
             wanted,
             was_updated: false,
@@ -72,10 +78,18 @@ impl Service {
         Some(replica.program()) == self.team.template.definition.program()
     }
 
+    /// The number of its replicas while all agents are active.
+    pub fn full_count(&self, world: &World) -> usize {
+        match self.shape {
+            Shape::PerHost => world.agents.len(),
+            _ => self.wanted,
+        }
+    }
+
     /// Whether it has exactly the wanted replicas, all of the current version, or never can.
     pub fn is_complete(&self, world: &World) -> bool {
         self.working_program.is_none()
-            || self.replicas(world).count() == self.wanted
+            || self.replicas(world).count() == self.full_count(world)
                 && self.replicas(world).all(|one| self.is_current(one))
     }
 

@@ -56,12 +56,14 @@ fn framework(world: &World, service: &Service) -> outcomes::Framework<'static> {
         .frameworks
         .get(&team.id)
         .filter(|one| one.stream.is_some());
+    let wanted = team.published_count(world).unwrap_or(service.wanted);
     outcomes::Framework {
         id: team.id.clone().into(),
         name: name.clone().into(),
         subscribed: subscribed.is_some(),
         subscribed_at: subscribed.map_or(0.0, |one| timestamp(one.subscribed_at)),
-        declared_replicas: [(name.clone(), service.wanted)].into(),
+        declared_replicas: [(name.clone(), wanted)].into(),
+        is_per_host: service.shape == Shape::PerHost,
         versions: Some(Versions {
             current: team.template.version.clone(),
             has_failed: team.has_failed_update,

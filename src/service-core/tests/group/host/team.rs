@@ -12,6 +12,7 @@ use std::task::{Context, Poll, Waker};
 use outcomes::declared;
 use outcomes::version::FAILED_VERSION_LABEL;
 use proto::mesos::v1::FrameworkId;
+use service_core::definition::Replicas;
 use service_core::runner::{Host as _, Runner, ServiceEvent, Session};
 use service_core::scheduler::{Goal, Input, Start, Task, Update};
 use service_core::template::{Template, ports_of};
@@ -44,7 +45,8 @@ fn at_once<T>(work: impl Future<Output = T>) -> Option<T> {
 
 fn template(name: &str, goal: Goal, options: &str) -> Arc<Template> {
     let replicas = match goal {
-        Goal::Replicas(count) => Some(count as u16),
+        Goal::Replicas(count) => Some(Replicas::Count(count as u16)),
+        Goal::Each => Some(Replicas::Each),
         Goal::Once | Goal::Stop => None,
     };
     Template::new(&files::command_line(name, replicas, options)).into()
@@ -89,6 +91,13 @@ impl Team {
 
     pub fn world(&self) -> RefMut<'_, World> {
         self.host.world()
+    }
+
+    /// The number of hosts in its framework's label.
+    pub fn published_count(&self, world: &World) -> Option<usize> {
+        let key = declared::framework_key(&self.template.definition.name);
+        let mut labels = world.master.frameworks.get(&self.id)?.info.labels.iter();
+        labels.find(|label| label.key == key)?.value.parse().ok()
     }
 
     /// Starts a scheduler with `--update` and these options. See [`Team::restart`].
@@ -156,6 +165,9 @@ impl Team {
             }
         }
         self.feed(Input::Tick);
+        if self.goal == Goal::Each {
+            at_once(self.session.publish_labels()).unwrap().unwrap();
+        }
 
         let mut world = self.world();
         if world.lost_calls.is_none() && world.holds_offer(&self.id) {

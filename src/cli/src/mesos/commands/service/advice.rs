@@ -1,9 +1,23 @@
 //! What `mesos service` advises for a service of `mesos run`. The texts are not escaped.
 
+use std::time::Duration;
+
 use outcomes::UpdateState;
 use outcomes::runner::Runner;
 
-use super::Service;
+use super::{NO_AGENT, Service, read_in, scope_of};
+use crate::mesos::Failure;
+use crate::mesos::client::Scope;
+use crate::mesos::cluster::Cluster;
+use crate::mesos::cluster::names::Named as _;
+use crate::mesos::output::escaped;
+
+/// A wait may have expired because no master responds.
+const CAUSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Follows the word "no", for a service that has a replica on each machine.
+pub const MATCHING_AGENT: &str =
+    "active agent matches its 'on'. Compare that with 'mesos agent list -o wide'";
 
 /// The next step, if the scheduler is away or an update is stuck.
 pub fn remedy(service: &Service) -> Option<String> {
@@ -19,6 +33,7 @@ pub fn remedy(service: &Service) -> Option<String> {
         (true, Some(UpdateState::Failed | UpdateState::Stalled)) => {
             Some(format!("Read {log}. To roll back, {rollback}"))
         }
+        (true, _) if service.state == NO_AGENT => Some(format!("No {MATCHING_AGENT}")),
         (true, Some(UpdateState::Updating) | None) => None,
     }
 }
@@ -27,8 +42,44 @@ pub fn remedy(service: &Service) -> Option<String> {
 pub fn after_failure(runner: Option<&Runner>) -> String {
     runner.map_or_default(|runner| {
         let (log, rollback) = (runner.log(), runner.rollback());
-        format!(". For the cause, read {log}. To roll back, {rollback}")
+        format!(". Each step is in {log}. To roll back, {rollback}")
     })
+}
+
+/// Adds the latest failed replica of each of these services to the failure of a wait, because a
+/// pipeline cannot read the scheduler's log. Each is given by its name or its ID.
+pub async fn with_failed_replicas(
+    cluster: &Cluster,
+    names: &[String],
+    result: Result<(), Failure>,
+) -> Result<(), Failure> {
+    let (Err(failure), [first, others @ ..]) = (&result, names) else {
+        return result;
+    };
+    let scope = match others {
+        [] => scope_of(first),
+        _ => Scope::default(),
+    };
+    let reading = tokio::time::timeout(CAUSE_TIMEOUT, read_in(cluster, None, scope));
+    let Ok(Ok(listed)) = reading.await else {
+        return result;
+    };
+
+    let mut text = failure.to_string();
+    for service in listed
+        .services
+        .iter()
+        .filter(|one| one.is_current_service())
+    {
+        let is_named = |name: &String| [service.name(), service.id()].contains(&name.as_str());
+        if let Some(cause) = &service.summary.last_failure
+            && names.iter().any(is_named)
+        {
+            let line = format!("{}: {cause}. See 'mesos task show'", service.name());
+            text += &format!("\n{}", escaped(&line));
+        }
+    }
+    Err(failure.kind.because(text))
 }
 
 /// What follows the statement that a service is not ready.

@@ -14,6 +14,7 @@ use service_core::lists::{Framework, Lists, State, Task};
 use service_core::takeover::Refusal;
 use service_core::volume_claims;
 
+use super::machines::{self, Machines};
 use super::{advice, forgotten, stored_image};
 use crate::mesos::cluster::Cluster;
 use crate::mesos::model::Agent;
@@ -37,6 +38,8 @@ enum Readiness {
     Healthy(BTreeSet<String>),
     /// It has a count of 0, and no replica can still run.
     Stopped,
+    /// It should have a replica on each machine, and no agent matches.
+    NoAgent,
     Waiting(String),
     Failed(String),
 }
@@ -46,6 +49,8 @@ struct Diff {
     definitions: Definitions,
     /// Otherwise the user has named some services.
     has_all: bool,
+    /// The services that the wait has last found not ready.
+    awaited: Vec<String>,
 }
 
 /// Without `names`, it takes all services.
@@ -61,10 +66,12 @@ pub async fn run(
             _ => directory::load_named(path, names)?,
         },
         has_all: names.is_empty(),
+        awaited: Vec::new(),
         cluster: Cluster::find(options).await?,
     };
     if let Some(limit) = wait {
-        diff.wait_at_most(limit).await?;
+        let result = diff.wait_at_most(limit).await;
+        advice::with_failed_replicas(&diff.cluster, &diff.awaited, result).await?;
     }
 
     let lists = lists::read_once(&diff.cluster.master, &names_of(&diff.definitions)).await?;
@@ -160,10 +167,11 @@ impl Diff {
     /// Keeps one line in `obstacles` for each service that is not ready.
     async fn wait(&mut self, obstacles: &mut String) -> Result<(), Failure> {
         let mut healthy_since = BTreeMap::new();
+        let mut unmatched_since = BTreeMap::new();
         loop {
             let asked = Instant::now();
             let lists = lists::read(&mut self.cluster, &names_of(&self.definitions)).await?;
-            let removed = match self.definitions.values().any(|one| one.replicas() == 0) {
+            let removed = match self.definitions.values().any(Definition::is_stopped) {
                 true => self.cluster.master.removed_agents().await,
                 false => Ok(Vec::new()),
             };
@@ -178,12 +186,28 @@ impl Diff {
             };
 
             let mut earlier = std::mem::take(&mut healthy_since);
+            let mut unmatched = std::mem::take(&mut unmatched_since);
             let mut lines = Vec::new();
+            self.awaited.clear();
             for (name, definition) in &self.definitions {
+                let before = lines.len();
                 match self.readiness(definition, &lists, &removed) {
-                    Readiness::Failed(why) => return Err(Failure::new(format!("{name}: {why}"))),
+                    Readiness::Failed(why) => {
+                        self.awaited = vec![name.clone()];
+                        return Err(Failure::new(format!("{name}: {why}")));
+                    }
                     Readiness::Waiting(why) => lines.push(format!("{name}: {why}")),
                     Readiness::Stopped => {}
+                    // An agent may be restarting.
+                    Readiness::NoAgent => {
+                        let line = format!("{name}: no {}", advice::MATCHING_AGENT);
+                        let since = unmatched.remove(name).unwrap_or_else(Instant::now);
+                        if since.elapsed() >= STABLE_AFTER {
+                            return Err(Failure::new(line));
+                        }
+                        unmatched_since.insert(name.clone(), since);
+                        lines.push(line);
+                    }
                     Readiness::Healthy(replicas) => {
                         let since = earlier.remove(&replicas).unwrap_or_else(Instant::now);
                         if since.elapsed() < STABLE_AFTER {
@@ -194,6 +218,9 @@ impl Diff {
                         healthy_since.insert(replicas, since);
                     }
                 }
+                // A replica that crashes every few seconds is healthy at most readings.
+                self.awaited
+                    .extend((lines.len() > before).then(|| name.clone()));
             }
             if lines.is_empty() {
                 return Ok(());
@@ -220,7 +247,7 @@ impl Diff {
         else {
             return Readiness::Waiting("no scheduler runs this definition".to_owned());
         };
-        if definition.replicas() == 0 {
+        if definition.is_stopped() {
             return stopped(framework, lists, removed);
         }
         let labels = framework.labels.iter().map(|one| (&*one.key, &*one.value));
@@ -230,11 +257,21 @@ impl Diff {
             return Readiness::Failed(format!("its update has failed{advice}"));
         }
 
-        let active = framework.active_tasks();
-        let (ready, others): (Vec<_>, Vec<_>) =
-            active.partition(|task| !versions.is_old(&task.id) && serves(task, definition, lists));
-        let wanted = definition.replicas();
-        if ready.len() == wanted && others.is_empty() {
+        let mut active = Vec::from_iter(framework.active_tasks());
+        let (wanted, mut missing) = match definition.replicas().count() {
+            Some(count) => (count, String::new()),
+            None => {
+                active.retain(|task| machines::host_of(task, lists).is_some());
+                let machines = Machines::new(definition, framework, lists);
+                if machines.is_unmatched {
+                    return Readiness::NoAgent;
+                }
+                (machines.wanted, machines.missing())
+            }
+        };
+        let (ready, others): (Vec<_>, Vec<_>) = (active.into_iter())
+            .partition(|task| !versions.is_old(&task.id) && serves(task, definition, lists));
+        if ready.len() == wanted && others.is_empty() && missing.is_empty() {
             let mut pulling = ready.iter().filter(|_| definition.pull);
             if let Some(cause) =
                 pulling.find_map(|task| stored_image::obstacle_of(&task.id, task.container))
@@ -243,11 +280,12 @@ impl Diff {
             }
             return Readiness::Healthy(ready.iter().map(|task| task.id.clone()).collect());
         }
+        missing += &advice::waiting(runner.as_ref());
         Readiness::Waiting(format!(
             "{}/{wanted} replicas ready, and {} not ready{}",
             ready.len(),
             others.len(),
-            escaped(&advice::waiting(runner.as_ref()))
+            escaped(&missing)
         ))
     }
 }

@@ -9,7 +9,7 @@ use outcomes::{Condition, Observation, UpdateState};
 use proto::mesos::TaskState;
 use service_core::volume_claims;
 
-use super::{Service, advice, forgotten, scope_like, scope_of, stored_image};
+use super::{NO_AGENT, Service, advice, forgotten, scope_like, scope_of, stored_image, wants_none};
 use crate::mesos::client::Scope;
 use crate::mesos::cluster::names::Prefix;
 use crate::mesos::cluster::{Cluster, Snapshot};
@@ -32,6 +32,8 @@ struct ServiceReading {
     /// In a service with a count of 0, a replica is stopping instead.
     is_starting: bool,
     recent_failures: usize,
+    /// It has a replica on each machine, and no agent matches or is still expected.
+    lacks_agent: bool,
 }
 
 #[derive(Debug, PartialEq)]
@@ -40,6 +42,7 @@ enum Verdict {
     Ready,
     Failed,
     Stalled,
+    NoAgent,
 }
 
 /// Decides when the wait ends. Pure: times are durations since its start.
@@ -49,11 +52,13 @@ struct Judge {
     /// The latest complete set of replicas, and when it was first seen.
     healthy: Option<(BTreeSet<String>, Duration)>,
     fewest_failures: Option<usize>,
+    without_agent_since: Option<Duration>,
 }
 
 impl Judge {
     fn judge(&mut self, now: Duration, reading: ServiceReading) -> Verdict {
         let earlier = self.healthy.take();
+        let without_agent_since = self.without_agent_since.take();
 
         // A script starts the wait while `mesos run` restarts. Until the new process has
         // subscribed, the labels describe the previous update.
@@ -62,6 +67,17 @@ impl Judge {
         }
         if reading.has_failed {
             return Verdict::Failed;
+        }
+
+        // The scheduler needs a moment to notice an agent that has just registered.
+        if reading.lacks_agent {
+            let since = self
+                .without_agent_since
+                .insert(without_agent_since.unwrap_or(now));
+            return match now >= *since + STABLE_AFTER {
+                true => Verdict::NoAgent,
+                false => Verdict::Wait,
+            };
         }
 
         let fewest = self.fewest_failures.get_or_insert(usize::MAX);
@@ -117,12 +133,16 @@ impl ServiceReading {
         let tasks = now.tasks.iter().filter(|task| {
             task.framework_id == service.framework_id && task.service() == service.name
         });
+        let away = now.agents.iter().filter(|agent| !agent.connected);
+        let away: BTreeSet<_> = away.map(|agent| &agent.id).collect();
+        let tasks = tasks.filter(|task| !service.per_host || !away.contains(&task.agent_id));
         let healthy = tasks
             .clone()
             .filter(|task| task.condition() == Condition::Healthy);
 
         // The crash loop of a version that was rolled back stays a problem for a while.
         let has_all = match service.wanted {
+            Some(0) if service.per_host => false,
             Some(0) => service.replicas + service.lingering == 0 && is_all_known,
             Some(wanted) => service.replicas >= wanted,
             None => service.replicas > 0 && service.problems.is_empty(),
@@ -131,14 +151,15 @@ impl ServiceReading {
 
         Self {
             is_subscribed: framework.is_some_and(|framework| framework.subscribed),
-            has_failed: service.wanted != Some(0) && versions.is_some_and(|one| one.has_failed),
+            has_failed: !wants_none(service) && versions.is_some_and(|one| one.has_failed),
             update: service.update,
             complete_set: is_complete.then(|| healthy.map(|task| task.id.to_string()).collect()),
-            is_starting: tasks.clone().any(|task| match service.wanted {
-                Some(0) => task.state == TaskState::TaskKilling,
-                _ => task.condition() == Condition::Starting,
+            is_starting: tasks.clone().any(|task| match wants_none(service) {
+                true => task.state == TaskState::TaskKilling,
+                false => task.condition() == Condition::Starting,
             }),
             recent_failures: service.recent_failures,
+            lacks_agent: false,
         }
     }
 }
@@ -258,8 +279,15 @@ fn find(
     }
 
     let services: Vec<_> = services.into_iter().map(Service::from).collect();
-    let summary = &Prefix::Refuse.find(&services, typed)?.summary;
-    let reading = ServiceReading::of(summary, &now, is_all_known(summary, state));
+    let Service {
+        summary,
+        state: word,
+        ..
+    } = Prefix::Refuse.find(&services, typed)?;
+    let reading = ServiceReading {
+        lacks_agent: *word == NO_AGENT && super::recovering_agents(state) == 0,
+        ..ServiceReading::of(summary, &now, is_all_known(summary, state))
+    };
     Ok((summary.clone().into(), reading))
 }
 
@@ -299,7 +327,11 @@ fn result(verdict: &Verdict, service: &Service) -> Result<(), Failure> {
             "The update of {name} has failed{}",
             escaped(&advice::after_failure(runner))
         ))),
-        _ if service.summary.wanted == Some(0) => Err(Kind::WaitExpired.because(format!(
+        Verdict::NoAgent => Err(Failure::new(format!(
+            "Service {name} has no replica, because no {}",
+            advice::MATCHING_AGENT
+        ))),
+        _ if wants_none(&service.summary) => Err(Kind::WaitExpired.because(format!(
             "Service {name} is not known to have stopped: its scheduler is away, a replica is \
              still listed or unreachable, or the leader lacks an agent's tasks. See 'mesos agent list'"
         ))),
@@ -396,6 +428,22 @@ mod tests {
         }
 
         assert_eq!(end(|_| ServiceReading::default()), (Verdict::Stalled, 60));
+    }
+
+    #[test]
+    fn a_service_for_each_machine_fails_only_if_no_agent_matches_for_a_while() {
+        let unmatched = ServiceReading {
+            is_subscribed: true,
+            lacks_agent: true,
+            ..ServiceReading::default()
+        };
+        assert_eq!(end(|_| unmatched.clone()), (Verdict::NoAgent, 10));
+
+        let ended = end(|second| match second {
+            ..8 => unmatched.clone(),
+            _ => healthy(0),
+        });
+        assert_eq!(ended, (Verdict::Ready, 18));
     }
 
     #[test]

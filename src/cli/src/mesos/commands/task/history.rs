@@ -1,5 +1,7 @@
 //! `mesos task show`: the life of one task.
 
+use std::time::Duration;
+
 use libprocess::http::percent_encode;
 use proto::mesos::v1::{self, TaskStatus};
 use serde::{Deserialize, Serialize};
@@ -17,6 +19,8 @@ use crate::mesos::output::time;
 use crate::mesos::output::{self, Format, escaped, note, painted, say};
 use crate::mesos::{Failure, Kind};
 
+/// The default limit. A paused agent still accepts connections.
+const AGENT_TIMEOUT: Duration = Duration::from_secs(5);
 const NO_COMMAND: &str = "(not available from this master)";
 
 /// One state of a task.
@@ -230,28 +234,27 @@ async fn history(cluster: &Cluster, task: &Task) -> Result<Vec<Step>, Failure> {
         task: Some(&task.id),
         ..Scope::framework(&task.framework_id)
     };
-    let listed = match cluster.ask(Read::GetTasksIn(scope)).await {
-        Err(failure) if failure.kind == Kind::Denied => {
-            note(&failure.and("Reasons and messages are left out").to_string());
-            None
+    let found = match cluster.ask(Read::GetTasksIn(scope)).await {
+        Err(failure) if failure.kind == Kind::Denied => Err(failure),
+        response => {
+            let listed = response?.get_tasks.unwrap_or_default();
+            let lists = [
+                listed.tasks,
+                listed.unreachable_tasks,
+                listed.completed_tasks,
+            ];
+            match steps_among(lists.iter().flatten(), task) {
+                None => history_on_agent(cluster, task).await,
+                found => Ok(found),
+            }
         }
-        response => response?.get_tasks,
     };
-    let listed = listed.unwrap_or_default();
-    let all = listed
-        .tasks
-        .iter()
-        .chain(&listed.unreachable_tasks)
-        .chain(&listed.completed_tasks);
-    let namesakes = all
-        .filter(|one| one.task_id.value == task.id && one.framework_id.value == task.framework_id);
-    // A framework may use an id again.
-    let distance = |one: &v1::Task| {
-        (one.statuses.first().map_or(0.0, TaskStatus::timestamp) - task.started()).abs()
-    };
-    if let Some(found) = namesakes.min_by(|a, b| distance(a).total_cmp(&distance(b))) {
-        return Ok(found.statuses.iter().map(Step::from).collect());
+    match found {
+        Ok(Some(steps)) => return Ok(steps),
+        Ok(None) => {}
+        Err(failure) => note(&failure.and("Reasons and messages are left out").to_string()),
     }
+
     let steps = task.statuses.iter().map(|status| Step {
         healthy: status.healthy,
         ..Step::new(
@@ -260,6 +263,27 @@ async fn history(cluster: &Cluster, task: &Task) -> Result<Vec<Step>, Failure> {
         )
     });
     Ok(steps.collect())
+}
+
+/// A new leader does not know the tasks that ended before its election.
+async fn history_on_agent(cluster: &Cluster, task: &Task) -> Result<Option<Vec<Step>>, Failure> {
+    let mut agent = cluster.agent_of(&task.slave_id).await?;
+    agent.access.timeout.get_or_insert(AGENT_TIMEOUT);
+    let response: v1::agent::Response = agent.call(Read::GetTasks).await?;
+    let listed = response.get_tasks.unwrap_or_default();
+    let lists = [listed.terminated_tasks, listed.completed_tasks];
+    Ok(steps_among(lists.iter().flatten(), task))
+}
+
+fn steps_among<'a>(listed: impl Iterator<Item = &'a v1::Task>, task: &Task) -> Option<Vec<Step>> {
+    let namesakes = listed
+        .filter(|one| one.task_id.value == task.id && one.framework_id.value == task.framework_id);
+    // A framework may use an id again.
+    let distance = |one: &v1::Task| {
+        (one.statuses.first().map_or(0.0, TaskStatus::timestamp) - task.started()).abs()
+    };
+    let found = namesakes.min_by(|a, b| distance(a).total_cmp(&distance(b)))?;
+    Some(found.statuses.iter().map(Step::from).collect())
 }
 
 async fn details(cluster: &Cluster, task: &Task) -> Details {

@@ -51,14 +51,15 @@ pub fn of_service(log: &Log, event: ServiceEvent<'_, RunFailure>) {
             report,
             template,
             healthy,
-        } => service_log::show(log, report, template, healthy),
+            wanted,
+        } => service_log::show(log, report, template, healthy, wanted),
         CannotRecordFailedUpdate(failure) => log.note(&format!(
             "Warning: the master did not record the failure, \
              so the next start will continue the update: {failure}"
         )),
         CannotPublishWait(failure) => log.note(&format!(
-            "Warning: the master did not record why a replica waits, \
-             so other tools may show no cause or an old one: {failure}"
+            "Warning: the master did not record how many replicas are wanted or why one waits, \
+             so other tools may show old facts: {failure}"
         )),
         Storing { .. } | Decided(..) | Claimed(..) | Displaced => {}
         ListedAgents | Scheduled(..) | AsksForLeftovers => {}
@@ -66,11 +67,11 @@ pub fn of_service(log: &Log, event: ServiceEvent<'_, RunFailure>) {
 }
 
 fn announce(log: &Log, definition: &Definition, inherited: Option<usize>) {
-    let (verb, count) = match inherited {
-        Some(count) => ("Taking over", count),
-        None => ("Starting", definition.replicas()),
+    let (verb, replicas) = match inherited {
+        Some(count) => ("Taking over", counted(count, "replica")),
+        None => ("Starting", definition.replicas().in_words()),
     };
-    let (name, replicas) = (&definition.name, counted(count, "replica"));
+    let name = &definition.name;
     log.line(&format!("{verb} service {name} with {replicas}"));
 
     let keeps_image = definition.has_latest_image() && !definition.pull && !definition.no_pull;

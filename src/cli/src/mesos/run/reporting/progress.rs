@@ -2,7 +2,7 @@
 //! It also keeps the present cause, which a service publishes in its labels.
 
 mod cause;
-mod volumes;
+mod hosts;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,7 +103,7 @@ impl Progress {
             (_, Some(Wait::Hosts(hosts))) => {
                 let (log, sender) = (self.log.clone(), self.begin_wait());
                 let reporting =
-                    volumes::report(log, sender, cluster.clone(), template.clone(), hosts);
+                    hosts::report(log, sender, cluster.clone(), template.clone(), hosts);
                 self.reporter = JoinSet::from_iter([reporting]);
             }
             (_, Some(Wait::Launch(task))) => {

@@ -77,8 +77,7 @@ pub fn explain_old_replicas(log: &Log, update: Update, count: usize) {
     }
 }
 
-pub fn show(log: &Log, report: Report, template: &Template, healthy: usize) {
-    let wanted = template.definition.replicas();
+pub fn show(log: &Log, report: Report, template: &Template, healthy: usize, wanted: usize) {
     let state = if template.has_health_check() {
         "healthy"
     } else {
