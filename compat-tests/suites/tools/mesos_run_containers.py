@@ -183,7 +183,7 @@ def test_published_ports_are_checked_and_told_apart(start, tmp_path, containeriz
 def test_an_imported_docker_app_gets_its_ports_and_their_variables(start, tmp_path):
     mesos = start()
     script = "echo $HOST $PORT $PORT0 $PORT1 $PORT_80 $PORTS >/page; exec httpd -f -p 80 -h /"
-    mappings = [{"containerPort": 53, "protocol": "udp"}, {"containerPort": 80}]
+    mappings = [{"containerPort": 53, "protocol": "udp"}, {"containerPort": 80}, {}]
     docker = {"image": "shop:1", "network": "BRIDGE", "portMappings": mappings}
     check = {"path": "/page", "portIndex": 1, "intervalSeconds": 1}
     app = {"id": "web", "cmd": script, "container": {"docker": docker}, "healthChecks": [check]}
@@ -198,7 +198,9 @@ def test_an_imported_docker_app_gets_its_ports_and_their_variables(start, tmp_pa
         (address,) = mesos.json("service show web")["addresses"]
         udp, tcp = address["published"]["53/udp"], address["published"]["80/tcp"]
         page = http.get_plain(f"{address['ip']}:{tcp}", "/page").text
-        assert page == f"{address['hostname']} {udp} {udp} {tcp} {tcp} {udp},{tcp}\n"
+        (same,) = set(address["ports"]) - {udp, tcp}
+        assert address["published"][f"{same}/tcp"] == same
+        assert page == f"{address['hostname']} {udp} {udp} {tcp} {tcp} {udp},{tcp},{same}\n"
         mesos("framework teardown web --yes")
 
 

@@ -3,11 +3,12 @@
 
 import json
 import os
+import shutil
 import sys
 
 import pytest
 
-from harness import http
+from harness import http, pki
 from harness.cluster import Cluster
 from harness.own_cluster import OwnCluster
 from harness.waiting import eventually
@@ -110,6 +111,26 @@ def test_a_command_gets_the_variables_and_files_of_its_service_but_no_port(team,
     assert "not launched within its --start-timeout" in team.mesos(waiting, status=125)
     assert "needs a COMMAND" in team.mesos(job, status=1)
     assert "no service 'wbe'" in runner.diff("wbe", status=2)
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="not installed: openssl")
+def test_a_service_with_reserved_stays_in_its_reservation_and_is_checked_over_https(team):
+    team.start(allocation_interval="200ms")
+    resources = "cpus:1;mem:512;ports:[23500-23549];cpus(edge):1;mem(edge):512"
+    resources += ";ports(edge):[23550-23599]"
+    OwnCluster(team.daemons, master=team.master, resources=resources)
+    certificate = team.directory / "certificate"
+    pki.issue(certificate, "other.example", pki.leaf())
+    os.chmod(f"{certificate}.key", 0o644)
+
+    serve = f"exec openssl s_server -www -accept $PORT -cert {certificate} -key {certificate}.key"
+    web = {"command": ["sh", "-c", serve], "port": True, "role": "edge", "reserved": True}
+    web |= {"health-http": "/", "health-https": True, "health-interval": "1s"}
+    team.runner("a", {"web": web}).start()
+
+    eventually(lambda: "'healthy': True" in str(team.frameworks()), SECONDS, interval=0.5)
+    (address,) = team.mesos.json("service show web")["addresses"]
+    assert address["ports"][0] >= 23550
 
 
 @pytest.mark.parametrize("accepts", [True, False])

@@ -69,12 +69,8 @@ health-retries = 4294967295
 on = ["rack:r1", "rack:r2"]
 unique = ["hostname"]
 grace-period = "30s"
-
-[shop-web.env]
-MODE = "1.10"
-
-[shop-web.label]
-"team.name" = "shop"
+env.MODE = "1.10"
+label."team.name" = "shop"
 """
 #: What Marathon's API adds to an app.
 REPORTED = {
@@ -122,8 +118,12 @@ def in_docker(**fields):
     return {"container": {"docker": {"image": "shop:1", **fields}}}
 
 
-def with_parameter(key, value):
-    return in_docker(parameters=[{"key": key, "value": value}])
+def with_parameter(key, value, **fields):
+    return in_docker(parameters=[{"key": key, "value": value}], **fields)
+
+
+def checked(protocol, failures):
+    return {"healthChecks": [{"protocol": protocol, "maxConsecutiveFailures": failures}]}
 
 
 def upgraded(instances, healthy, over):
@@ -180,11 +180,23 @@ def test_settings_become_their_keys(convert):
         ({"constraints": [["rack", "UNIQUE"]]}, 'unique = ["rack"]'),
         (upgraded(1, 0, 0), "surge = 0"),
         (upgraded(10, 0.5, 0), "surge = 0"),
-        (upgraded(10, 1, 0.25), "surge = 3"),
+        (upgraded(10, 1, 0.25), "surge = 2"),
+        (upgraded(1, 0, 0.5), "surge = 0"),
+        ({"disk": 100}, "disk = 100"),
+        ({"acceptedResourceRoles": ["public"]}, "reserved = true"),
+        ({"acceptedResourceRoles": ["*", "public"]}, 'role = "public"'),
+        ({"constraints": [["rack", "MAX_PER", "1"]]}, 'unique = ["rack"]'),
+        ({"healthChecks": [{"protocol": "MESOS_HTTPS"}]}, "health-https = true"),
+        (checked("HTTP", 1), "health-retries = 2"),
+        (checked("TCP", 1), "health-retries = 2"),
+        (checked("MESOS_HTTP", 1), "health-retries = 1"),
+        (bridged({"containerPort": 80}, {"hostPort": 81}), 'publish = ["80", "81:81"]'),
+        (with_parameter("net", "blue", network="BRIDGE"), 'network = "blue"'),
+        (with_parameter("log-opt", "env=MESOS_TASK_ID"), 'containerizer = "docker"'),
         (in_docker(image="shop"), "no-pull = true"),
         (in_docker(privileged=True), "privileged = true"),
         (with_parameter("shm-size", "1g"), 'docker-option = ["shm-size=1g"]'),
-        (with_parameter("env", "A=b=c") | {"env": {"A": "d"}}, 'A = "b=c"'),
+        (with_parameter("env", "A=b=c") | {"env": {"A": "d"}}, 'env.A = "b=c"'),
     ]:
         result = convert(PLAIN | fields)
         assert line in keys(result) and not result["not_imported"], (fields, result)
@@ -193,12 +205,15 @@ def test_settings_become_their_keys(convert):
 def test_each_setting_that_is_lost_is_named(convert):
     two_ports = bridged({"containerPort": 80}, {"containerPort": 81})
     for fields, setting in [
-        ({"Instances": 2}, "Instances"),
-        ({"disk": 100}, "disk"),
+        ({"storeUrls": ["/a"]}, "storeUrls"),
         ({"dependencies": ["/db"]}, "dependencies"),
         ({"backoffSeconds": 5}, "backoffSeconds"),
-        ({"acceptedResourceRoles": ["public"]}, "acceptedResourceRoles"),
-        (bridged({"containerPort": 80}, {}), "container.docker.portMappings[1]"),
+        ({"role": "a", "acceptedResourceRoles": ["b"]}, "acceptedResourceRoles"),
+        (in_docker(pullConfig={"secret": "a"}), "container.docker.pullConfig"),
+        (with_parameter("log-opt", "env=A,MARATHON_APP_ID"), "$MARATHON_APP_ID"),
+        (with_parameter("log-opt", "env-regex=^MARATHON_"), "$MARATHON_"),
+        ({"cmd": "serve $MESOS_TASK_ID"}, "$MESOS_TASK_ID"),
+        ({"constraints": [["hostname", "LIKE", "web0."]]}, "constraints[0]"),
         ({"portDefinitions": [{"labels": {"VIP_0": "/a:1"}}]}, "portDefinitions[0].labels"),
         ({"env": {"A": {"secret": "a"}}}, "env.A"),
         ({"cmd": "serve ${HOST}"}, "$HOST"),
@@ -207,7 +222,6 @@ def test_each_setting_that_is_lost_is_named(convert):
         ({"constraints": [["rack", "LIKE", "r.*"]]}, "constraints[0]"),
         ({"constraints": [["rack", "CLUSTER"]]}, "constraints[0]"),
         ({"constraints": [["a", "IS", "b"], ["a", "LIKE", "b|c"]]}, "constraints[1]"),
-        ({"healthChecks": [{"protocol": "HTTPS"}]}, "healthChecks[0]"),
         ({"healthChecks": [{}, {"protocol": "TCP"}]}, "healthChecks[1]"),
         (two_ports | {"healthChecks": [{"portIndex": 2}]}, "healthChecks[0]"),
         (two_ports | {"cmd": "serve $PORT0"}, "$PORT0"),
@@ -216,6 +230,26 @@ def test_each_setting_that_is_lost_is_named(convert):
         result = convert(PLAIN | fields)
         assert [loss.split(": ")[:2] for loss in result["not_imported"]] == [["/web", setting]]
         assert f"# Not imported: {setting}: " in result["file"] and "[web]" in keys(result)
+
+
+def test_what_marathon_ignores_or_does_otherwise_is_a_warning(convert):
+    check = {"healthChecks": [{"protocol": "TCP", "port": 80}]}
+    for fields, warning in [
+        ({"Instances": 2}, "Instances: Marathon has no such field, and ignores it; did you mean"),
+        ({"container": {"env": {"A": "b"}}}, "container.env: Marathon has no such field"),
+        ({"healthChecks": [{"gracePeriod": 5}]}, "healthChecks[0].gracePeriod: Marathon has no"),
+        ({"constraints": [["hostname", "LIKE", "a.b"]]}, "now matches only a dot"),
+        ({"uris": ["http://example.com/a.tgz?b"]}, "lacks the URL's query"),
+        (bridged({"containerPort": 80}) | check, "checks the container's port 80"),
+    ]:
+        result = convert(PLAIN | fields)
+        assert warning in "".join(result["warnings"]) and not result["not_imported"], result
+    assert convert(PLAIN | {"constraints": [["hostname", "LIKE", r"a\.b"]]})["warnings"] == []
+
+
+def test_a_key_that_is_appended_to_the_file_is_a_key(convert):
+    service = tomllib.loads(convert(DOCKER)["file"] + "surge = 0\n")["shop-web"]
+    assert (service["surge"], service["env"]) == (0, {"MODE": "1.10"})
 
 
 def test_a_service_that_must_not_run_is_commented_out(convert):
@@ -229,6 +263,9 @@ def test_a_service_that_must_not_run_is_commented_out(convert):
         {"networks": [{"mode": "container"}]},
         with_parameter("user", "1000"),
         with_parameter("net", "blue"),
+        with_parameter("net", "host", network="BRIDGE"),
+        in_docker(parameters=[{"key": key, "value": "true"} for key in ("interactive", "tty")]),
+        {"container": {"volumes": [volume | {"hostPath": "/data"}]}},
     ]:
         result = convert([PLAIN | fields, PLAIN | {"id": "other"}])
         assert keys(result) == keys(convert(PLAIN | {"id": "other"})), fields
@@ -276,26 +313,83 @@ def test_a_mount_among_the_parameters_warns_of_a_second_writer(convert):
         assert ("Stop it in Marathon" in str(warnings)) == warns
 
 
-def test_routes_are_proposed_and_names_that_will_not_resolve_are_listed(convert):
-    labels = {"HAPROXY_1_VHOST": "a.example, b.example", "HAPROXY_1_PORT": "8080"}
-    labels |= {"HAPROXY_2_AUTH": "admin", "HAPROXY_3_ENABLED": "false"}
+def test_names_that_will_not_resolve_are_listed(convert):
     variables = {"DB": "pg://db-shop.Marathon.mesos.:5432/a", "OTHER": "marathon.mesos.example"}
-    result = convert(PLAIN | {"ports": [10000, 1, 2, 3], "labels": labels, "env": variables})
+    (warning,) = convert(PLAIN | {"env": variables})["warnings"]
+    assert warning.startswith("/web: db-shop.marathon.mesos stops resolving")
+
+
+def balanced(**labels):
+    """An app whose only port has these labels of marathon-lb, and the service port 10000."""
+    labels = {f"HAPROXY_0_{name}": value for name, value in labels.items()}
+    return PLAIN | {"ports": [10000], "labels": {"HAPROXY_GROUP": "external"} | labels}
+
+
+def listening(result):
+    """Each route's keys, except those that name its service."""
+    target = ("role", "service", "framework", "port")
+    routes = tomllib.loads(result["routes"]).get("route", [])
+    return [" ".join(str(one[key]) for key in one if key not in target) for one in routes]
+
+
+def test_routes_serve_what_marathon_lb_served_and_no_more(convert):
+    site = ["80 a.example", "443 a.example a.example.pem"]
+    for app, expected in [
+        (balanced(), ["10000"]),
+        (balanced(PORT="8080", STICKY="false", BALANCE="leastconn"), ["8080"]),
+        (balanced(ENABLED="Yes"), ["10000"]),
+        (balanced(ENABLED="no"), []),
+        (balanced(ENABLED="1"), []),
+        (balanced(BIND_ADDR="10.0.0.5"), ["10.0.0.5:10000"]),
+        (balanced(BIND_ADDR="fd00::5"), ["[fd00::5]:10000"]),
+        (balanced(GROUP="", VHOST="a.example"), ["127.0.0.1:10000 *"]),
+        (PLAIN | {"ports": [10000]}, ["127.0.0.1:10000"]),
+        (balanced(MODE="http"), ["10000 *"]),
+        (balanced() | checked("HTTP", 3), ["10000 *"]),
+        (balanced() | checked("MESOS_HTTP", 3), ["10000"]),
+        (balanced(MODE="http", SSL_CERT="/a.pem"), ["10000 * /a.pem"]),
+        (balanced(VHOST="A.example, *.example,"), ["10000 *", *site]),
+        (balanced(VHOST="a.example", MODE="tcp"), ["10000"]),
+        (balanced(VHOST="a.example", FRONTEND_HEAD="", FRONTEND_BACKEND_GLUE=""), site),
+        (
+            balanced(VHOST="a.example", REDIRECT_TO_HTTPS="true", PATH="-i /api"),
+            ["10000 *", "80 a.example /api True", "443 a.example /api a.example.pem"],
+        ),
+    ]:
+        result = convert(app)
+        assert (listening(result), result["not_imported"]) == (expected, []), app
+        assert "route" not in tomllib.loads(result["file"])
+        assert ("# [[route]]" in result["file"]) == bool(expected)
+
+
+def test_what_marathon_lb_served_and_no_route_does_is_named(convert):
+    for app, setting, expected in [
+        (balanced(VHOST="a.example", AUTH="a:b:c"), "HAPROXY_0_AUTH", []),
+        (balanced(BACKEND_NETWORK_ALLOWED_ACL="10.0.0.0/8"), "HAPROXY_0_BACKEND_NETWORK", []),
+        (balanced(BACKEND_HEAD="backend a\n  http-request deny"), "HAPROXY_0_BACKEND_HEAD", []),
+        (balanced(BIND_OPTIONS="accept-proxy"), "HAPROXY_0_BIND_OPTIONS", []),
+        (balanced(SSL_CERT="/a.pem"), "HAPROXY_0_SSL_CERT", []),
+        (balanced(PORT="70000"), "port 0: 'mesos proxy' refuses", []),
+        (balanced(BIND_ADDR="lb.example"), "port 0: 'mesos proxy' refuses", []),
+        (balanced(STICKY="true"), "HAPROXY_0_STICKY", ["10000"]),
+        (balanced(VHOST="a.example:8080"), "port 0: 'mesos proxy' refuses", ["10000 *"]),
+        (balanced(VHOST="a.example", PATH="-m reg /a"), "HAPROXY_0_PATH", ["10000 *"]),
+        ([balanced() | {"id": "a"}, balanced()], "a (port 10000) has that port", ["10000"]),
+    ]:
+        result = convert(app)
+        assert listening(result) == expected and setting in result["not_imported"][0], result
+
+
+def test_a_route_names_its_framework_and_its_port_as_the_proxy_counts_them(convert):
+    mappings = [{"containerPort": 53, "hostPort": 31053, "protocol": one} for one in ("udp", "tcp")]
+    mappings += [{"containerPort": 8500}, {"containerPort": 0}]
+    app = PLAIN | bridged(*mappings) | {"ports": [1, 2, 3, 4]}
+    result = convert(app, "--user nobody --endpoint-env")
 
     routes = tomllib.loads(result["routes"])["route"]
-    assert [(one["listen"], one.get("host"), one["port"]) for one in routes] == [
-        (10000, None, 0),
-        (8080, None, 1),
-        (80, "a.example", 1),
-        (80, "b.example", 1),
-    ]
-    assert "route" not in tomllib.loads(result["file"]) and "# listen = 8080" in result["file"]
-    assert [warning.removeprefix("/web: ")[:39] for warning in result["warnings"]] == [
-        "db-shop.marathon.mesos stops resolving ",
-        "no route is proposed for port 2",
-        "'mesos proxy' has nothing like the labe",
-        "marathon-lb will not find this service.",
-    ]
+    assert [one["port"] for one in routes] == ["53/tcp", "8500/tcp", 2]
+    assert {one["framework"] for one in routes} == {"web"}
+    assert 'publish = ["31053:53/udp", "31053:53", "8500", "any"]' in keys(result)
 
 
 def test_a_port_for_udp_alone_gets_no_route_and_keeps_its_check(convert):
@@ -304,7 +398,7 @@ def test_a_port_for_udp_alone_gets_no_route_and_keeps_its_check(convert):
     result = convert(PLAIN | {"portDefinitions": defined, "healthChecks": [{"protocol": "TCP"}]})
 
     routes = tomllib.loads(result["routes"])["route"]
-    assert [(one["listen"], one["port"]) for one in routes] == [(10001, 1), (10002, 2)]
+    assert [(one["listen"][-5:], one["port"]) for one in routes] == [("10001", 1), ("10002", 2)]
     assert "health-tcp = true" in keys(result) and not result["not_imported"]
     assert "/web: 'mesos proxy' does not serve UDP, so port 0 gets no route" in result["warnings"]
 

@@ -19,34 +19,54 @@ pub const PORT_LABEL: &str = "mesos.service.port";
 pub const UNIQUE_LABEL: &str = "mesos.service.unique";
 /// The framework label of a service that has the option `--unreserved`.
 pub const UNRESERVED_LABEL: &str = "mesos.run.unreserved";
+/// The framework label of a service that has the option `--reserved`.
+pub const RESERVED_LABEL: &str = "mesos.run.reserved";
+
+/// To which part of its role's resources a task is limited.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Only {
+    Unreserved,
+    Reserved,
+}
+
+impl Only {
+    /// What a framework's label with this key says.
+    pub fn of_label(key: &str) -> Option<Self> {
+        match key {
+            UNRESERVED_LABEL => Some(Self::Unreserved),
+            RESERVED_LABEL => Some(Self::Reserved),
+            _ => None,
+        }
+    }
+}
 
 /// The resources that a task may use.
 #[derive(Clone, Copy, Debug)]
 pub struct Usable<'a> {
     /// The role to which they are allocated.
     pub role: &'a str,
-    /// The task leaves all reservations alone.
-    pub only_unreserved: bool,
+    pub only: Option<Only>,
 }
 
 impl<'a> Usable<'a> {
     /// All that the master offers to this role.
     pub fn by(role: &'a str) -> Self {
-        Self {
-            role,
-            only_unreserved: false,
-        }
+        Self { role, only: None }
     }
 
     /// A role may use its own reservations, and those of its ancestors.
     pub fn includes_reservation(self, owner: &str) -> bool {
         let below = self.role.strip_prefix(owner);
-        !self.only_unreserved && below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        self.only != Some(Only::Unreserved)
+            && below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
     /// `owner` is the role for which a resource is reserved, if any.
     pub fn includes(self, owner: Option<&str>) -> bool {
-        owner.is_none_or(|owner| self.includes_reservation(owner))
+        match owner {
+            Some(owner) => self.includes_reservation(owner),
+            None => self.only != Some(Only::Reserved),
+        }
     }
 }
 

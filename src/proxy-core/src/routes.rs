@@ -163,7 +163,7 @@ impl Route {
     }
 
     /// The rule that forbids having both routes.
-    fn conflict_with(&self, other: &Route) -> Option<&'static str> {
+    pub fn conflict_with(&self, other: &Route) -> Option<&'static str> {
         if self.listen != other.listen {
             let overlaps = overlap(self.listen.0, other.listen.0);
             return overlaps.then_some("Give both the same 'listen', or each its own address");

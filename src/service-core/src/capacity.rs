@@ -217,9 +217,10 @@ impl ListedAgent {
             .reserved_resources
             .iter()
             .filter(|(owner, _)| definition.usable().includes_reservation(owner));
+        let unreserved = definition.usable().includes(None);
         let usable = reserved
             .map(|(_, amounts)| amounts)
-            .chain([&self.unreserved_resources]);
+            .chain(unreserved.then_some(&self.unreserved_resources));
         let usable_ports: Vec<_> = usable.flat_map(Amounts::port_ranges).collect();
         let ports = intersection(&usable_ports, &[(1, u16::MAX.into())]);
         let used_ports = intersection(&ports, &self.used_resources.port_ranges());
@@ -268,6 +269,9 @@ impl ListedAgent {
             }
         }
 
+        if !definition.usable().includes(None) {
+            return reserved;
+        }
         // Reservations count against a quota whether they are used or not.
         reserved + unreserved.min(allowance).max(0.0)
     }
@@ -337,7 +341,7 @@ mod tests {
         let agents = json!({"slaves": [{
             "id": "a", "hostname": "node1", "active": true,
             "unreserved_resources": {"cpus": 4, "mem": 4096, "ports": "[80-80, 31000-31001]"},
-            "reserved_resources": {"db": {"cpus": 4, "ports": "[5432-5432]"}},
+            "reserved_resources": {"db": {"cpus": 4, "mem": 512, "ports": "[5432-5432]"}},
             "reserved_resources_full": {"db": [{"disk": {"persistence": {"id": "data"}}}]},
             "used_resources": {"cpus": 3, "ports": "[80-80]"},
             "used_resources_full": [
@@ -356,6 +360,8 @@ mod tests {
             ("--on node2", 0),
             ("--role db/main", 5),
             ("--role db/main --unreserved", 3),
+            ("--role db/main --reserved", 2),
+            ("--role db --reserved --port 31000", 0),
             ("--role web", 1),
             ("--port", 2),
             ("--port 80", 0),

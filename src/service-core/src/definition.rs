@@ -25,7 +25,7 @@ pub mod version;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use outcomes::fit::{Constraint, Usable};
+use outcomes::fit::{Constraint, Only, Usable};
 
 pub use self::builder::{Builder, Given, Invalid, Spelling};
 pub use self::config_files::ConfigFile;
@@ -99,9 +99,11 @@ pub struct Definition {
     pub endpoint_env: bool,
     pub role: String,
     pub unreserved: bool,
+    pub reserved: bool,
     pub user: Option<String>,
     pub health: Option<HealthCheck>,
     pub health_port: Option<CheckedPort>,
+    pub health_https: bool,
     pub health_accept_redirect: bool,
     pub health_interval: Duration,
     pub health_timeout: Duration,
@@ -144,9 +146,10 @@ impl Definition {
     }
 
     pub fn usable(&self) -> Usable<'_> {
+        let reserved = self.reserved.then_some(Only::Reserved);
         Usable {
             role: &self.role,
-            only_unreserved: self.unreserved,
+            only: self.unreserved.then_some(Only::Unreserved).or(reserved),
         }
     }
 

@@ -226,6 +226,7 @@ impl Template {
                 check.set_type(health_check::Type::Http);
                 check.http = Some(health_check::HttpCheckInfo {
                     port: port?,
+                    scheme: definition.health_https.then(|| "https".to_owned()),
                     path: Some(path),
                     statuses: match definition.health_accept_redirect {
                         true => REDIRECTS.collect(),
@@ -262,6 +263,9 @@ impl fmt::Display for Template {
         write!(f, " for role '{}'", self.definition.role)?;
         if self.definition.unreserved {
             f.write_str(" without its reservations")?;
+        }
+        if self.definition.reserved {
+            f.write_str(" from its reservations")?;
         }
         for (index, constraint) in self.definition.on.iter().enumerate() {
             write!(f, "{} {constraint}", if index == 0 { " on" } else { "," })?;

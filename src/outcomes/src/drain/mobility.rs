@@ -11,7 +11,7 @@ use super::IndexedReading;
 use super::room::{Demand, is_volume};
 use super::unique::Uniqueness;
 use crate::Task;
-use crate::fit::UNRESERVED_LABEL;
+use crate::fit::Only;
 use crate::index::ServiceKey;
 
 /// Why a replica cannot be moved.
@@ -105,8 +105,8 @@ pub(super) struct Listing<'a> {
     counted: HashSet<Key<'a>>,
     services: BTreeMap<ServiceKey<'a>, Vec<&'a Task<'a>>>,
     agents: HashMap<&'a str, &'a AgentInfo>,
-    /// The IDs of the frameworks whose replacements use no reservation.
-    unreserved_frameworks: HashSet<&'a str>,
+    /// The frameworks whose replacements use only reservations or none, by ID.
+    limited_frameworks: HashMap<&'a str, Only>,
 }
 
 impl<'a> Listing<'a> {
@@ -125,9 +125,9 @@ impl<'a> Listing<'a> {
             let info = &framework.framework_info;
             let mut labels = info.labels.iter().flat_map(|list| &list.labels);
             if let Some(id) = &info.id
-                && labels.any(|label| label.key == UNRESERVED_LABEL)
+                && let Some(only) = labels.find_map(|label| Only::of_label(&label.key))
             {
-                listing.unreserved_frameworks.insert(&id.value);
+                listing.limited_frameworks.insert(&id.value, only);
             }
         }
         for task in state.get_tasks.iter().flat_map(|list| &list.tasks) {
@@ -235,7 +235,7 @@ impl<'a> Listing<'a> {
             task: listed,
             resources: Vec::from_iter(&listed.resources),
             has_volume: listed.resources.iter().any(is_volume),
-            only_unreserved: self.unreserved_frameworks.contains(&*task.framework_id),
+            only: self.limited_frameworks.get(&*task.framework_id).copied(),
             uniqueness: self.uniqueness(listed, task, Some(task)),
         }
     }

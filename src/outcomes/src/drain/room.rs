@@ -12,7 +12,7 @@ use proto::mesos::v1::{AgentInfo, Resource, Task};
 use super::AgentIds;
 use super::mobility::{Key, executor_key, key_of_executor, key_of_task};
 use super::unique::{ServiceId, Taken, Uniqueness};
-use crate::fit::{self, Constraint, ON_LABEL, PORT_LABEL, Usable, owner_of};
+use crate::fit::{self, Constraint, ON_LABEL, Only, PORT_LABEL, Usable, owner_of};
 
 /// What keeps a replica on its agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ pub(super) struct Demand<'a> {
     /// Including those of its executor and its task group.
     pub(super) resources: Vec<&'a Resource>,
     pub(super) has_volume: bool,
-    pub(super) only_unreserved: bool,
+    pub(super) only: Option<Only>,
     pub(super) uniqueness: Uniqueness<'a>,
 }
 
@@ -91,7 +91,7 @@ impl<'a> Demand<'a> {
         let role = resources.find_map(|one| one.allocation_info.as_ref()?.role.as_deref());
         Usable {
             role: role.unwrap_or("*"),
-            only_unreserved: self.only_unreserved,
+            only: self.only,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use outcomes::Observation;
 use outcomes::drain::Step;
-use outcomes::fit::UNRESERVED_LABEL;
+use outcomes::fit::{RESERVED_LABEL, UNRESERVED_LABEL};
 use proto::mesos::TaskState;
 use proto::mesos::v1::master::response::{GetState, get_agents, get_executors, get_frameworks};
 use proto::mesos::v1::{self, Label, Resource, executor_info, resource, value};
@@ -205,32 +205,35 @@ fn a_reservation_is_room_for_its_role_and_the_roles_below() {
 }
 
 #[test]
-fn a_service_with_unreserved_has_no_room_in_its_roles_reservation() {
+fn a_service_with_unreserved_or_reserved_has_room_only_there() {
     let (cpus, ports) = (0, 1);
-    for (reserved, is_unreserved, fits) in [
-        (None, true, true),
-        (Some(cpus), true, false),
-        (Some(ports), true, false),
-        (Some(cpus), false, true),
-        (Some(ports), false, true),
+    for (reserved, key, fits) in [
+        (&[][..], Some(UNRESERVED_LABEL), true),
+        (&[cpus], Some(UNRESERVED_LABEL), false),
+        (&[ports], Some(UNRESERVED_LABEL), false),
+        (&[cpus], None, true),
+        (&[ports], None, true),
+        (&[cpus], Some(RESERVED_LABEL), false),
+        (&[ports], Some(RESERVED_LABEL), false),
+        (&[cpus, ports], Some(RESERVED_LABEL), true),
     ] {
         let moves = moves_with("web@a", |all| {
             all.fix_port();
             let allocation = &mut all.task.resources[0].allocation_info;
             allocation.get_or_insert_default().role = Some("eng".into());
-            all.framework_labels.extend(is_unreserved.then(|| Label {
-                key: UNRESERVED_LABEL.to_owned(),
+            all.framework_labels.extend(key.map(|key| Label {
+                key: key.to_owned(),
                 value: Some("a hash".to_owned()),
             }));
-            if let Some(index) = reserved {
-                let reservations = &mut all.spare.total_resources[index].reservations;
+            for index in reserved {
+                let reservations = &mut all.spare.total_resources[*index].reservations;
                 reservations.push(resource::ReservationInfo {
                     role: Some("eng".into()),
                     ..Default::default()
                 });
             }
         });
-        assert_eq!(moves, fits, "{reserved:?} {is_unreserved}");
+        assert_eq!(moves, fits, "{reserved:?} {key:?}");
     }
 }
 

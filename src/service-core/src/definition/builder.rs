@@ -109,6 +109,7 @@ impl Builder {
             endpoint_env: service.endpoint_env,
             role: service.role.clone(),
             unreserved: service.unreserved,
+            reserved: service.reserved,
             user: service.user.clone(),
             ..defaults
         };

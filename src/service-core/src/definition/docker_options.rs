@@ -81,6 +81,11 @@ impl DockerOption {
         })
     }
 
+    /// The value of a switch, as Docker reads it.
+    pub fn is_on(&self) -> bool {
+        ["1", "t", "T", "true", "True", "TRUE"].contains(&self.value.as_str())
+    }
+
     /// Whether Docker's DNS, or a proxy that reads labels, finds a replica by it.
     pub fn identifies(&self) -> bool {
         ["network-alias", "net-alias", "label", "label-file"].contains(&self.name.as_str())

@@ -328,6 +328,10 @@ pub static KEYS: &[Key] = &[
         ..Key::new("unreserved", Form::Switch(|to| to.unreserved = true))
     },
     Key {
+        help: "Use only the CPUs, memory and ports that are reserved for the role",
+        ..Key::new("reserved", Form::Switch(|to| to.reserved = true))
+    },
+    Key {
         value_name: "USER",
         help: "User on the agent [default: your user name; in Docker, the image's]",
         ..Key::new("user", Form::Single(|to, text| store(&mut to.user, values::nonempty(text))))
@@ -355,6 +359,11 @@ pub static KEYS: &[Key] = &[
         ..Key::new("health-port", Form::Single(|to, text| {
             store(&mut to.health_port, CheckedPort::parse(text))
         }))
+    },
+    Key {
+        help: "Send the check over HTTPS, and accept any certificate",
+        needs: &["health-http"],
+        ..Key::new("health-https", Form::Switch(|to| to.health_https = true))
     },
     Key {
         help: "Count a redirect as healthy, and do not follow it",

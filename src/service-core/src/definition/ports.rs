@@ -24,13 +24,14 @@ impl Protocol {
 pub struct Published {
     /// `None` stands for any free port.
     pub host: Option<u16>,
-    pub container: u16,
+    /// `None` stands for the number of that free port.
+    pub container: Option<u16>,
     pub protocol: Protocol,
 }
 
 impl Published {
     pub fn parse(text: &str) -> Result<Self, &'static str> {
-        const EXPECTED: &str = "expected [AGENT_PORT:]PORT[/udp], such as 80 or 31080:80. \
+        const EXPECTED: &str = "expected [AGENT_PORT:]PORT[/udp], such as 80, 31080:80 or any. \
             Addresses and ranges are not supported";
 
         let (ports, protocol) = match text.split_once('/') {
@@ -43,10 +44,14 @@ impl Published {
             Some((host, container)) => (Some(number(host).ok_or(EXPECTED)?), container),
             None => (None, ports),
         };
+        let container = match ports {
+            "any" => None,
+            _ => Some(number(container).ok_or(EXPECTED)?),
+        };
 
         Ok(Self {
             host,
-            container: number(container).ok_or(EXPECTED)?,
+            container,
             protocol,
         })
     }
@@ -58,7 +63,10 @@ impl fmt::Display for Published {
         if let Some(host) = self.host {
             write!(f, "{host}:")?;
         }
-        write!(f, "{}/{}", self.container, self.protocol.name())
+        match self.container {
+            Some(container) => write!(f, "{container}/{}", self.protocol.name()),
+            None => write!(f, "any/{}", self.protocol.name()),
+        }
     }
 }
 

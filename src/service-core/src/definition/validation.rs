@@ -8,7 +8,9 @@ use stout::names::counted;
 
 use super::docker_options::Target;
 use super::keys::{HEALTH_CHECKS, KEYS};
-use super::{Containerizer, Definition, HealthCheck, Invalid, Protocol, Spelling, uris};
+use super::{
+    Containerizer, Definition, DockerOption, HealthCheck, Invalid, Protocol, Spelling, uris,
+};
 
 /// The Mesos containerizer passes the command and all variables to its helper as one argument, in
 /// JSON. Linux allows 128 KiB for that, of which the agent's own variables need a part.
@@ -19,10 +21,12 @@ type Rule = fn(&Definition, Spelling) -> Result<(), String>;
 /// The default of the agent's `--sandbox_directory`.
 const DOCKER_SANDBOX: &str = "/mnt/mesos/sandbox";
 
-const RULES: [Rule; 14] = [
+const RULES: [Rule; 16] = [
     kind,
     downloads,
     containerizer,
+    terminal,
+    reservations,
     variables,
     launch_size,
     network,
@@ -122,6 +126,34 @@ fn containerizer(definition: &Definition, spelling: Spelling) -> Result<(), Stri
     Err(format!("{} needs {containerizer} docker", spelling.of(key)))
 }
 
+/// The executor gives `docker run` no terminal, so Docker would refuse every launch.
+fn terminal(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    let is_on = |name: &str| {
+        let mut options = definition.docker_option.iter();
+        let last = options.rfind(|option| option.name == name);
+        last.is_some_and(DockerOption::is_on)
+    };
+    if is_on("interactive") && is_on("tty") {
+        let key = spelling.of("docker-option");
+        return Err(format!(
+            "{key} interactive with tty needs a terminal, which no task has. Remove one of them"
+        ));
+    }
+    Ok(())
+}
+
+fn reservations(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    let [reserved, unreserved, role] =
+        ["reserved", "unreserved", "role"].map(|key| spelling.of(key));
+    if definition.reserved && definition.unreserved {
+        return Err(format!("{reserved} cannot be combined with {unreserved}"));
+    }
+    if definition.reserved && definition.role == "*" {
+        return Err(format!("{reserved} needs a {role} that has reservations"));
+    }
+    Ok(())
+}
+
 fn variables(definition: &Definition, spelling: Spelling) -> Result<(), String> {
     let [port, env, secret] = ["port", "env", "env-secret"].map(|key| spelling.of(key));
     let (plain, secrets) = (&definition.env, &definition.env_secret);
@@ -177,6 +209,13 @@ fn network(definition: &Definition, spelling: Spelling) -> Result<(), String> {
         _ => {}
     }
 
+    let mut published = definition.publish.iter();
+    if !definition.endpoint_env && published.any(|one| one.container.is_none()) {
+        let endpoint = spelling.of("endpoint-env");
+        return Err(format!(
+            "{publish} any needs {endpoint}, from which the task learns the number"
+        ));
+    }
     if definition.discovery && !has_port {
         let discovery = spelling.of("discovery");
         return Err(format!("{discovery} needs {port} or {publish}"));
@@ -209,7 +248,9 @@ fn checked_port(definition: &Definition, spelling: Spelling) -> Result<(), Strin
 
 fn repeated_ports(definition: &Definition, _: Spelling) -> Result<(), String> {
     let published = definition.publish.iter();
-    let inside = published.clone().map(|one| (one.container, one.protocol));
+    let inside = published
+        .clone()
+        .filter_map(|one| Some((one.container?, one.protocol)));
     if let Some((port, _)) = first_repeated(inside) {
         return Err(format!("Port {port} of the container is published twice"));
     }

@@ -60,6 +60,11 @@ pub fn labels(definition: &Definition) -> Vec<Label> {
             json!((!definition.uri.is_empty()).then_some(&definition.uri)),
         ),
         ("disk", json!(definition.disk)),
+        ("reserved", json!(definition.reserved.then_some(true))),
+        (
+            "health-https",
+            json!(definition.health_https.then_some(true)),
+        ),
         ("gpus", json!(definition.gpus)),
         ("on", json!(has_constraints.then_some(constraints))),
         (
@@ -195,6 +200,8 @@ mod tests {
             ("--unique hostname --unique rack", false),
             ("--no-pull", true),
             ("--unreserved", true),
+            ("--reserved", true),
+            ("--health-https", true),
             ("--extra-port any", true),
             ("--health-port PORT1", true),
             ("--health-accept-redirect", true),
@@ -217,13 +224,13 @@ mod tests {
     }
 
     #[test]
-    fn a_drain_finds_unreserved_among_the_labels() {
-        for (words, expected) in [("--unreserved -- serve", true), ("-- serve", false)] {
-            let mut keys = labels(&Definition::of(words))
-                .into_iter()
-                .map(|one| one.key);
-            let is_found = keys.any(|key| key == outcomes::fit::UNRESERVED_LABEL);
-            assert_eq!(is_found, expected);
+    fn a_drain_finds_unreserved_and_reserved_among_the_labels() {
+        for words in ["--unreserved -- serve", "--reserved -- serve", "-- serve"] {
+            let definition = Definition::of(words);
+            let mut labels = labels(&definition).into_iter();
+            let found = labels.find_map(|one| outcomes::fit::Only::of_label(&one.key));
+            assert_eq!(found, definition.usable().only, "{words}");
+            assert_eq!(found.is_none(), words == "-- serve");
         }
     }
 

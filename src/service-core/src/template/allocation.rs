@@ -32,9 +32,10 @@ pub fn mappings(definition: &Definition, ports: &[u64]) -> Vec<Mapping> {
     });
     let own: Vec<_> = own.collect();
     let published = definition.publish.iter().filter_map(|published| {
+        let host = host_port(published.host)?;
         Some(Mapping {
-            host: host_port(published.host)?,
-            container: published.container.into(),
+            host,
+            container: published.container.map_or(host, u32::from),
             protocol: published.protocol,
         })
     });

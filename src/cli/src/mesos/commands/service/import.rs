@@ -5,7 +5,8 @@
 //! ```
 //!
 //! Each step removes the [`fields`] that it understands, and whatever remains is reported. A field
-//! that this code does not know therefore cannot be lost silently. Only this file does I/O.
+//! that this code does not know therefore cannot be lost silently. The parsers of service files and
+//! of routes read what is printed. Only this file does I/O.
 
 mod app;
 mod constraints;
@@ -14,8 +15,10 @@ mod document;
 mod draft;
 mod fields;
 mod health;
+mod marathon_lb;
 mod ports;
 mod routes;
+mod schema;
 mod upgrades;
 mod variables;
 
@@ -94,12 +97,14 @@ fn convert(text: &str, arguments: &Arguments) -> Result<Conversion, Invalid> {
     let mut conversion = Conversion::default();
     let mut parts: Vec<_> = document.losses.iter().map(draft::loss_comment).collect();
     conversion.not_imported = document.losses;
+    conversion.warnings = document.warnings;
+    let mut proposals = routes::Proposals::default();
 
     for (name, found) in document.apps {
         let id = found.id;
         let mut draft = app::convert(found.fields, arguments)
             .map_err(|invalid| Invalid(format!("{id}: {invalid}")))?;
-        let routes = routes::convert(&name, &mut draft);
+        let routes = proposals.add(&name, &mut draft);
         parts.push(draft.finish(&id, &name, &routes));
         conversion.routes += &routes;
 

@@ -31,16 +31,19 @@ pub fn convert(mut app: Fields, arguments: &Arguments) -> Result<Draft, Invalid>
     let mut docker = container.object("docker")?;
 
     let is_docker = container::is_docker(&mut container, &docker)?;
-    owner(&mut app, arguments, is_docker, &mut draft)?;
+    user(&mut app, arguments, is_docker, &mut draft)?;
+    role(&mut app, &mut draft)?;
     scale(&mut app, &mut draft)?;
     container::image(&mut container, &mut docker, is_docker, &mut draft)?;
+    let joined = container::parameters(&mut docker, is_docker, &mut draft)?;
     command(&mut app, &mut draft)?;
     downloads(&mut app, &mut draft)?;
     container::volumes(&mut container, &mut draft)?;
 
-    let network = container::network(&mut app, &mut docker, &mut draft)?;
-    let ports = ports::convert(&mut app, [&mut container, &mut docker], network, &mut draft)?;
-    health::convert(&mut app, &ports, network, &mut draft)?;
+    let network = container::network(&mut app, &mut docker, &joined, &mut draft)?;
+    let holders = [&mut container, &mut docker];
+    let mut ports = ports::convert(&mut app, holders, network, &mut draft)?;
+    health::convert(&mut app, &mut ports, network, &mut draft)?;
     constraints::convert(&mut app, &mut draft)?;
     upgrades::convert(&mut app, &mut draft)?;
 
@@ -52,12 +55,12 @@ pub fn convert(mut app: Fields, arguments: &Arguments) -> Result<Draft, Invalid>
 
     skip_defaults(&mut app);
     for fields in [&app, &container, &docker] {
-        draft.lose_unread(fields);
+        draft.report_unread(fields);
     }
     Ok(draft)
 }
 
-fn owner(
+fn user(
     app: &mut Fields,
     arguments: &Arguments,
     is_docker: bool,
@@ -76,18 +79,25 @@ fn owner(
         }
     };
     draft.set("user", user);
+    Ok(())
+}
 
-    let role = app.text("role")?.unwrap_or_else(|| "*".to_owned());
-    let accepted = app.texts("acceptedResourceRoles")?;
-    let accepted: BTreeSet<_> = accepted.iter().map(String::as_str).collect();
-    let is_unreserved = accepted == BTreeSet::from(["*"]);
-    if !accepted.is_empty() && !is_unreserved && accepted != BTreeSet::from(["*", role.as_str()]) {
-        let reason = "a service also uses unreserved resources, and only its own role's reserved \
-            ones. Choose the agents with 'on'";
+fn role(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
+    let mut owners = BTreeSet::from_iter(app.texts("acceptedResourceRoles")?);
+    let accepts_unreserved = owners.remove("*");
+
+    // Marathon is offered only the reservations of its own role, so the app must have had that.
+    let implied = owners.first().filter(|_| owners.len() == 1).cloned();
+    let role = app.text("role")?.or(implied).filter(|role| role != "*");
+    let accepts_reserved = role.as_ref().is_some_and(|role| owners.remove(role));
+    if !owners.is_empty() {
+        let reason = "a service uses only the reservations of its own role. Set 'role'";
         draft.lose("acceptedResourceRoles", reason);
     }
-    draft.set("role", (role != "*").then_some(role));
-    draft.set("unreserved", is_unreserved);
+
+    draft.set("role", role);
+    draft.set("unreserved", accepts_unreserved && !accepts_reserved);
+    draft.set("reserved", accepts_reserved && !accepts_unreserved);
     Ok(())
 }
 
@@ -97,6 +107,7 @@ fn scale(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
     draft.set("replicas", instances);
     draft.set("cpus", app.number("cpus")?.unwrap_or(1.0));
     draft.set("mem", app.number("mem")?.unwrap_or(128.0));
+    draft.set("disk", app.number("disk")?.filter(|disk| *disk != 0.0));
     draft.set("gpus", app.count("gpus")?.filter(|gpus| *gpus > 0));
     Ok(())
 }
@@ -132,7 +143,7 @@ fn downloads(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
         }
 
         artifact.skip_if("cache", |value| value == false);
-        draft.lose_unread(&artifact);
+        draft.report_unread(&artifact);
         uris.push(uri);
     }
 
@@ -140,6 +151,10 @@ fn downloads(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
     uris.extend(app.texts("uris")?);
     let mut seen = BTreeSet::new();
     uris.retain(|uri| seen.insert(uri.clone()));
+    let has_query = |uri: &String| fetcher::is_net(uri) && uri.contains(['?', '#']);
+    if uris.iter().any(has_query) {
+        draft.warn("a download's name now lacks the URL's query, and such an archive is unpacked");
+    }
     draft.set("uri", uris);
     Ok(())
 }
@@ -150,7 +165,6 @@ fn skip_defaults(app: &mut Fields) {
         app.take(key);
     }
 
-    app.skip_if("disk", |value| value == 0.0);
     app.skip_if("executor", |value| value == "" || value == "//cmd");
     app.skip_if("tty", |value| value == false);
     app.skip_if("killSelection", |value| value == "YOUNGEST_FIRST");

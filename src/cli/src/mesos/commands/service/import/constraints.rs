@@ -29,14 +29,20 @@ pub fn convert(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
         let operator = operator.to_ascii_uppercase();
 
         // A field such as `@zone` is a fault domain, and no attribute.
-        if operator == "UNIQUE" && is_plain(field) {
+        let is_unique = operator == "UNIQUE" || operator == "MAX_PER" && value == "1";
+        if is_unique && is_plain(field) {
             unique.push(field.to_owned());
             continue;
         }
 
         // Two values of one field are alternatives in `on`, while Marathon requires both.
         match allowed_values(field, &operator, value) {
-            Some(values) if restricted.insert(field.to_owned()) => on.extend(values),
+            Some(values) if restricted.insert(field.to_owned()) => {
+                on.extend(values);
+                if operator == "LIKE" && value.replace("\\.", "").contains('.') {
+                    draft.warn(format!("each dot in LIKE {value} now matches only a dot"));
+                }
+            }
             _ => draft.lose(&setting, format!("'on' cannot express {}", words.join(" "))),
         }
     }
@@ -50,14 +56,7 @@ pub fn convert(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
 fn allowed_values(field: &str, operator: &str, value: &str) -> Option<Vec<String>> {
     let values = match operator {
         "CLUSTER" | "IS" => vec![value.to_owned()],
-        // A dot is rarely meant as a wildcard, and reading it as a dot adds no agent.
-        "LIKE" => (value
-            .strip_prefix('(')
-            .and_then(|rest| rest.strip_suffix(')')))
-        .unwrap_or(value)
-        .split('|')
-        .map(|one| one.replace("\\.", "."))
-        .collect(),
+        "LIKE" => alternatives(value)?,
         _ => return None,
     };
 
@@ -70,6 +69,19 @@ fn allowed_values(field: &str, operator: &str, value: &str) -> Option<Vec<String
         _ => format!("{field}:{value}"),
     };
     Some(values.into_iter().map(with_field).collect())
+}
+
+/// A dot between two words is rarely meant as a wildcard, and reading it as a dot adds no agent.
+fn alternatives(pattern: &str) -> Option<Vec<String>> {
+    let inner = (pattern.strip_prefix('(')).and_then(|rest| rest.strip_suffix(')'));
+    let words = inner.unwrap_or(pattern).split('|');
+    let words = words.map(|word| word.replace("\\.", "."));
+    let has_wildcard = |word: &String| {
+        let mut parts = word.split('.');
+        parts.any(|part| part.is_empty() || part.starts_with('-') || part.ends_with('-'))
+    };
+    let words: Vec<_> = words.collect();
+    (!words.iter().any(has_wildcard)).then_some(words)
 }
 
 fn is_plain(text: &str) -> bool {

@@ -49,18 +49,32 @@ pub fn image(
     docker.skip_if("privileged", |value| value == false);
     if is_docker {
         draft.set("privileged", docker.switch("privileged")?);
-        parameters(docker, draft)?;
     }
     Ok(())
 }
 
-fn parameters(docker: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
-    let mut options = Vec::new();
+/// A network that a parameter of Docker names.
+pub struct Joined {
+    /// The parameter's place in the app.
+    path: String,
+    name: String,
+}
+
+pub fn parameters(
+    docker: &mut Fields,
+    is_docker: bool,
+    draft: &mut Draft,
+) -> Result<Vec<Joined>, Invalid> {
+    if !is_docker {
+        return Ok(Vec::new());
+    }
+
+    let (mut options, mut joined) = (Vec::new(), Vec::new());
     let mut keeps_user = true;
     for mut parameter in docker.objects("parameters")? {
         let name = parameter.text("key")?.unwrap_or_default();
         let value = parameter.text("value")?.unwrap_or_default();
-        draft.lose_unread(&parameter);
+        draft.report_unread(&parameter);
 
         if ["volume", "mount", "volumes-from"].contains(&name.as_str()) && !value.ends_with(":ro") {
             draft.warn(format!(
@@ -77,6 +91,10 @@ fn parameters(docker: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
         ) {
             (_, _, Ok(parsed)) if parsed.name == name => options.push(option),
             ("env", Some((name, value)), _) => drop(draft.env.insert(name.into(), value.into())),
+            ("net" | "network", ..) => joined.push(Joined {
+                path: parameter.path,
+                name: value.clone(),
+            }),
             ("user", ..) if draft.get("user").is_some_and(|user| *user == value) => {
                 keeps_user = false;
             }
@@ -88,8 +106,8 @@ fn parameters(docker: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
                 let reason = parsed
                     .err()
                     .unwrap_or_else(|| "its key is invalid".to_owned());
-                // It would run another program, or expose its ports on another network.
-                match ["entrypoint", "net", "network"].contains(&name.as_str()) {
+                // It would run another program.
+                match name == "entrypoint" {
                     true => draft.withhold(&parameter.path, reason),
                     false => draft.lose(&parameter.path, reason),
                 }
@@ -98,7 +116,7 @@ fn parameters(docker: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
     }
     draft.set("image-user", keeps_user);
     draft.set("docker-option", options);
-    Ok(())
+    Ok(joined)
 }
 
 /// A service that lacks a volume would start without its data, and lose what it writes.
@@ -106,7 +124,10 @@ pub fn volumes(container: &mut Fields, draft: &mut Draft) -> Result<(), Invalid>
     let mut mounts = Vec::new();
     for mut volume in container.objects("volumes")? {
         let source = volume.text("hostPath")?;
-        let source = source.filter(|path| path.starts_with('/'));
+        let is_plain = !["persistent", "external", "secret"]
+            .iter()
+            .any(|key| volume.has(key));
+        let source = source.filter(|path| is_plain && path.starts_with('/'));
         let (Some(source), Some(path)) = (source, volume.text("containerPath")?) else {
             let reason = "only an absolute 'hostPath' can be imported, and no data is moved";
             draft.withhold(&volume.path, reason);
@@ -124,7 +145,7 @@ pub fn volumes(container: &mut Fields, draft: &mut Draft) -> Result<(), Invalid>
             ));
         }
         mounts.push(format!("{source}:{path}:{mode}"));
-        draft.lose_unread(&volume);
+        draft.report_unread(&volume);
     }
     draft.set("volume", mounts);
     Ok(())
@@ -133,6 +154,7 @@ pub fn volumes(container: &mut Fields, draft: &mut Draft) -> Result<(), Invalid>
 pub fn network(
     app: &mut Fields,
     docker: &mut Fields,
+    joined: &[Joined],
     draft: &mut Draft,
 ) -> Result<Network, Invalid> {
     let mut networks = app.objects("networks")?.into_iter();
@@ -144,10 +166,23 @@ pub fn network(
         draft.lose(&other.path, "a service joins only one network");
     }
 
+    // Another network in place of the bridge publishes the same ports. Any other change would
+    // expose ports or hide them.
+    let mut bridge = "bridge";
+    for one in joined {
+        let is_own = values::name(&one.name).is_ok() && !["host", "none"].contains(&&*one.name);
+        match network {
+            Network::Bridge if is_own && joined.len() == 1 => bridge = &one.name,
+            Network::Host if one.name == "host" => {}
+            Network::Named if name.as_ref() == Some(&one.name) => {}
+            _ => draft.withhold(&one.path, "it overrides the app's network. Set 'network'"),
+        }
+    }
+
     let is_docker = draft.get("containerizer").is_some();
     match (network, name) {
         (Network::Host, _) => {}
-        (Network::Bridge, _) if is_docker => draft.set("network", "bridge"),
+        (Network::Bridge, _) if is_docker => draft.set("network", bridge),
         (Network::Bridge, _) => draft.set("network", MESOS_BRIDGE),
         (Network::Named, Some(name)) => draft.set("network", name),
         // On the agent's network, the service's ports would be exposed.
@@ -172,7 +207,7 @@ fn listed_network(
             return Err(Invalid(format!("'{}.mode' {expected}", fields.path)));
         }
     };
-    draft.lose_unread(&fields);
+    draft.report_unread(&fields);
     Ok(found)
 }
 
@@ -196,7 +231,7 @@ fn legacy_network(
             return Err(Invalid(text.to_owned()));
         }
     };
-    draft.lose_unread(&address.object("discovery")?);
-    draft.lose_unread(&address);
+    draft.report_unread(&address.object("discovery")?);
+    draft.report_unread(&address);
     Ok(found)
 }

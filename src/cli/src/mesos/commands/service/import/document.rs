@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 
 use super::draft::NO_EQUIVALENT;
 use super::fields::{Fields, Invalid};
+use super::schema;
 
 pub struct App {
     /// The absolute ID, such as `/shop/web`.
@@ -19,6 +20,7 @@ pub struct Document {
     pub apps: BTreeMap<String, App>,
     /// What is lost outside the apps.
     pub losses: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 pub fn parse(text: &str) -> Result<Document, Invalid> {
@@ -29,7 +31,7 @@ pub fn parse(text: &str) -> Result<Document, Invalid> {
         document.add_group("", top)?;
     } else if top.has("app") {
         document.add_app("", top.object("app")?)?;
-        document.lose_unread("/", &top);
+        document.report_unread("/", &top);
     } else {
         document.add_app("", top)?;
     }
@@ -67,8 +69,7 @@ impl Document {
 
         group.take("version");
         group.skip_if("enforceRole", |value| value == false);
-        group.path.clear();
-        self.lose_unread(&id, &group);
+        self.report_unread(&id, &group);
         Ok(())
     }
 
@@ -98,10 +99,13 @@ impl Document {
         self.losses.push(format!("{id}: pods are not supported"));
     }
 
-    fn lose_unread(&mut self, id: &str, fields: &Fields) {
-        let paths = fields.unread().into_iter();
-        let losses = paths.map(|path| format!("{id}: {path}: {NO_EQUIVALENT}"));
-        self.losses.extend(losses);
+    fn report_unread(&mut self, id: &str, group: &Fields) {
+        for field in group.unread() {
+            match schema::why_ignored(schema::GROUP, field) {
+                Some(reason) => self.warnings.push(format!("{id}: {field}: {reason}")),
+                None => self.losses.push(format!("{id}: {field}: {NO_EQUIVALENT}")),
+            }
+        }
     }
 }
 

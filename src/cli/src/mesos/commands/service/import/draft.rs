@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use serde_json::Value;
-use service_core::definition::keys::Key;
-use service_core::definition::{Builder, Definition, Given, Spelling, file, values};
+use service_core::definition::file;
 
 use super::fields::Fields;
 use super::ports::Port;
+use super::schema;
 use crate::mesos::output::{escaped, json_text};
 
 pub const NO_EQUIVALENT: &str = "service files have no such setting";
@@ -45,9 +45,14 @@ impl Draft {
         self.losses.push(format!("{setting}: {reason}"));
     }
 
-    pub fn lose_unread(&mut self, fields: &Fields) {
-        for path in fields.unread() {
-            self.lose(&path, NO_EQUIVALENT);
+    /// A field is lost unless Marathon ignores it too.
+    pub fn report_unread(&mut self, fields: &Fields) {
+        for field in fields.unread() {
+            let path = fields.path_of(field);
+            match schema::why_ignored(&fields.path, field) {
+                Some(reason) => self.warn(format!("{path}: {reason}")),
+                None => self.lose(&path, NO_EQUIVALENT),
+            }
         }
     }
 
@@ -60,10 +65,10 @@ impl Draft {
     /// The service's part of the file, which the parser of service files accepts.
     pub fn finish(&mut self, id: &str, name: &str, routes: &str) -> String {
         let mut table = self.table(name);
-        if let Err(mistake) = self.definition(name)
+        if let Err(mistake) = file::parse(&table)
             && !self.is_withheld
         {
-            self.withhold("the definition", mistake);
+            self.withhold("the definition", mistake.text);
         }
         if self.is_withheld {
             table = commented(&table);
@@ -76,49 +81,15 @@ impl Draft {
         format!("# Marathon's app {}\n{losses}{table}", escaped(id))
     }
 
-    /// What the table describes, or its mistake.
-    fn definition(&self, name: &str) -> Result<Definition, String> {
-        values::name(name).map_err(|expected| format!("the name '{name}': {expected}"))?;
-        let mut builder = Builder::new(Some(name), Spelling::File);
-        let mut set = |key: &str, given: Given<'_>| {
-            let known = Key::named(key).expect("the import writes only keys that exist");
-            let result = builder.set(known, given);
-            result.map_err(|invalid| file::explain(name, Some(key), &invalid))
-        };
-
-        for (key, value) in &self.keys {
-            for item in value
-                .as_array()
-                .map_or(std::slice::from_ref(value), Vec::as_slice)
-            {
-                match item {
-                    Value::Bool(_) => set(key, Given::On)?,
-                    Value::String(text) => set(key, Given::Text(text))?,
-                    number => set(key, Given::Text(&toml_value(number)))?,
-                }
-            }
-        }
-        for (key, entries) in [("env", &self.env), ("label", &self.labels)] {
-            for (entry, text) in entries {
-                set(key, Given::Entry(entry, text))?;
-            }
-        }
-        let finished = builder.finish();
-        finished.map_err(|invalid| file::explain(name, None, &invalid))
-    }
-
+    /// It has no table inside, because a key that the user appends would belong to that.
     fn table(&self, name: &str) -> String {
-        let name = toml_key(name);
-        let mut lines = vec![format!("[{name}]")];
+        let mut lines = vec![format!("[{}]", toml_key(name))];
         let keys = self.keys.iter();
         lines.extend(keys.map(|(key, value)| format!("{key} = {}", toml_value(value))));
 
         for (key, pairs) in [("env", &self.env), ("label", &self.labels)] {
-            if !pairs.is_empty() {
-                lines.push(format!("\n[{name}.{key}]"));
-            }
-            for (key, text) in pairs {
-                lines.push(format!("{} = {}", toml_key(key), toml_string(text)));
+            for (entry, text) in pairs {
+                lines.push(format!("{key}.{} = {}", toml_key(entry), toml_string(text)));
             }
         }
         lines.join("\n") + "\n"
@@ -144,7 +115,7 @@ fn toml_key(key: &str) -> String {
     toml_string(key)
 }
 
-fn toml_value(value: &Value) -> String {
+pub fn toml_value(value: &Value) -> String {
     match value {
         Value::String(text) => toml_string(text),
         Value::Array(items) => {

@@ -111,15 +111,15 @@ impl Fields {
         self.map
     }
 
-    /// The paths of the unread fields that have any content.
-    pub fn unread(&self) -> Vec<String> {
+    /// The names of the unread fields that have any content.
+    pub fn unread(&self) -> Vec<&str> {
         let stated = self.map.iter().filter(|(_, value)| match value {
             Value::Null => false,
             Value::Array(items) => !items.is_empty(),
             Value::Object(map) => !map.is_empty(),
             _ => true,
         });
-        stated.map(|(key, _)| self.path_of(key)).collect()
+        stated.map(|(key, _)| key.as_str()).collect()
     }
 }
 

@@ -1,5 +1,7 @@
 //! An app's ports: `portDefinitions` on the agent's network, and `portMappings` on any other.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 use super::container::Network;
@@ -7,6 +9,7 @@ use super::draft::Draft;
 use super::fields::{self, Fields, Invalid};
 
 /// An imported port. The number 0 stands for one that is chosen at the launch.
+#[derive(Clone, Default)]
 pub struct Port {
     /// Its place in Marathon's list.
     pub index: usize,
@@ -17,6 +20,10 @@ pub struct Port {
     pub is_only_udp: bool,
     /// On which marathon-lb listens for it.
     pub service_port: u32,
+    /// Whether marathon-lb finds a check of the protocol `HTTP` for it, and so serves it as HTTP.
+    pub has_http_check: bool,
+    /// The value of a route's `port` that leads to it.
+    pub choice: Value,
 }
 
 /// `holders` are the objects that can have `portMappings`.
@@ -87,7 +94,7 @@ fn definitions(
         }
         numbers.push(definition.count("port")?.unwrap_or(0));
         warn_of_name(&mut definition, draft)?;
-        draft.lose_unread(&definition);
+        draft.report_unread(&definition);
     }
     if plain.is_some_and(|plain| !plain.is_empty() && plain != numbers) {
         draft.lose("ports", "they differ from portDefinitions");
@@ -98,7 +105,7 @@ fn definitions(
 fn on_host(numbers: &[u32], is_required: bool, draft: &mut Draft) -> Vec<Port> {
     let ports = numbers.iter().enumerate().map(|(index, service_port)| {
         let number = if is_required { *service_port } else { 0 };
-        own_port(index, number, *service_port)
+        own_port(index, index, number, *service_port)
     });
     let ports: Vec<_> = ports.collect();
     set_own_ports(&ports, draft);
@@ -106,14 +113,15 @@ fn on_host(numbers: &[u32], is_required: bool, draft: &mut Draft) -> Vec<Port> {
 }
 
 /// The task listens on the agent's number.
-fn own_port(index: usize, number: u32, service_port: u32) -> Port {
+fn own_port(index: usize, position: usize, number: u32, service_port: u32) -> Port {
     Port {
         index,
         host: number,
         container: number,
         is_tcp: true,
-        is_only_udp: false,
         service_port,
+        choice: position.into(),
+        ..Port::default()
     }
 }
 
@@ -151,7 +159,7 @@ fn mapped(
         warn_of_name(&mut mapping, draft)?;
         let service_port = mapping.count("servicePort")?.filter(|number| *number > 0);
         let service_port = service_port.or(defined.get(index).copied()).unwrap_or(0);
-        draft.lose_unread(&mapping);
+        draft.report_unread(&mapping);
 
         let Some(host) = host.or((network == Network::Bridge).then_some(0)) else {
             draft.lose(
@@ -161,19 +169,20 @@ fn mapped(
             continue;
         };
         // A service's own ports come first in `$PORT0`, `$PORT1` and so on.
-        if container == 0 && (!published.is_empty() || is_udp) {
-            let reason = "containerPort 0 is possible only before all other ports, with TCP";
-            draft.lose(&mapping.path, reason);
-            continue;
-        }
-        if container == 0 {
-            ports.push(own_port(index, host, service_port));
+        if container == 0 && published.is_empty() && !is_udp {
+            ports.push(own_port(index, ports.len(), host, service_port));
             continue;
         }
 
-        let numbers = match host {
-            0 => container.to_string(),
+        let container = if container == 0 { host } else { container };
+        let numbers = match (host, container) {
+            (0, 0) => "any".to_owned(),
+            (0, _) => container.to_string(),
             _ => format!("{host}:{container}"),
+        };
+        let choice = match container {
+            0 => count_agent_ports(&ports).into(),
+            _ => format!("{container}/tcp").into(),
         };
         match (is_tcp, is_udp, host) {
             (true, true, 0) => draft.lose(&mapping.path, "TCP and UDP share only a fixed hostPort"),
@@ -188,12 +197,20 @@ fn mapped(
             is_tcp,
             is_only_udp: !is_tcp,
             service_port,
+            has_http_check: false,
+            choice,
         });
     }
 
     set_own_ports(&ports[..ports.len() - published.len()], draft);
     draft.set("publish", [published, also_udp].concat());
     Ok(ports)
+}
+
+/// The proxy counts a number once, even if TCP and UDP each have a mapping for it.
+fn count_agent_ports(ports: &[Port]) -> usize {
+    let (free, fixed): (Vec<_>, Vec<_>) = ports.iter().partition(|port| port.host == 0);
+    free.len() + BTreeSet::from_iter(fixed.iter().map(|port| port.host)).len()
 }
 
 /// Whether the port has TCP, and whether it has UDP.

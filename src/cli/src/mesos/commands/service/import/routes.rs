@@ -1,89 +1,84 @@
-//! The entries for `mesos proxy` that stand for an app's service ports and marathon-lb's labels.
+//! The entries for `mesos proxy`, each checked by the proxy's own parser.
 //!
-//! They are only proposed, because each one opens a port, and Marathon assigns service ports to
-//! apps that never asked for any.
+//! They are only proposed, because each one opens a port. [`super::marathon_lb`] decides which
+//! ones a port gets.
 
+use proxy_core::routes::{self, Route};
 use serde_json::Value;
 
-use super::draft::{Draft, toml_string};
+use super::draft::{Draft, toml_string, toml_value};
+use super::marathon_lb::{self, Entry, Labels};
 
-const PREFIX: &str = "HAPROXY_";
-/// The settings of a port that an entry states, or that only choose marathon-lb's instances.
-const CONVERTED: [&str; 4] = ["PORT", "VHOST", "GROUP", "ENABLED"];
-/// Without these, a route would serve what marathon-lb kept from some clients.
-const RESTRICTIONS: [&str; 3] = ["AUTH", "ACL", "PATH"];
-/// marathon-lb serves every virtual host on this port.
-const HTTP_PORT: u32 = 80;
+/// The routes of all apps so far, because they must fit into one file.
+#[derive(Default)]
+pub struct Proposals(Vec<Route>);
 
-/// Call it after the draft has its labels and ports.
-pub fn convert(service: &str, draft: &mut Draft) -> String {
-    let role = draft.get("role").and_then(Value::as_str).unwrap_or("*");
-    let target = format!(
-        "role = {}\nservice = {}\n",
-        toml_string(role),
-        toml_string(service)
-    );
+impl Proposals {
+    /// The text of a service's routes. Call it after the draft has its labels and ports.
+    pub fn add(&mut self, service: &str, draft: &mut Draft) -> String {
+        let role = draft.get("role").and_then(Value::as_str).unwrap_or("*");
+        let (role, name) = (toml_string(role), toml_string(service));
+        // Marathon's tasks can have the service's name, and the proxy serves only one framework.
+        let target = format!("role = {role}\nservice = {name}\nframework = {name}\n");
 
-    let mut entries = String::new();
-    let mut warnings = Vec::new();
-    for (position, port) in draft.ports.iter().enumerate() {
-        let own = format!("{PREFIX}{}_", port.index);
-        let label = |name: &str| {
-            draft
-                .labels
-                .get(&format!("{own}{name}"))
-                .map(|text| text.trim())
-        };
-        let mut settings = draft.labels.keys().filter_map(|key| key.strip_prefix(&own));
-        if settings.any(|name| RESTRICTIONS.iter().any(|word| name.contains(word))) {
-            warnings.push(format!("no route is proposed for port {}", port.index));
-            continue;
-        }
-        if port.is_only_udp && port.service_port > 0 {
-            warnings.push(format!(
-                "'mesos proxy' does not serve UDP, so port {} gets no route",
-                port.index
-            ));
-        }
-        let is_disabled = label("ENABLED").is_some_and(|text| text.eq_ignore_ascii_case("false"));
-        if port.is_only_udp || is_disabled {
-            continue;
+        let (all_labels, mut text) = (draft.labels.clone(), String::new());
+        for port in draft.ports.clone() {
+            let labels = Labels::of_port(&all_labels, port.index);
+            let mut own = String::new();
+            for entry in labels.entries(&port, draft) {
+                let choice = toml_value(&port.choice);
+                let route = format!("[[route]]\n{}{target}port = {choice}\n", keys(&entry));
+                match self.accept(&route) {
+                    Ok(()) => own += &route,
+                    Err(reason) => {
+                        let reason = format!("'mesos proxy' refuses {entry}: {reason}");
+                        labels.report(&format!("port {}", port.index), &reason, draft);
+                    }
+                }
+            }
+            if let Some(group) = labels.inner_group().filter(|_| !own.is_empty()) {
+                let (index, group) = (port.index, toml_string(group));
+                text += &format!("# Only for the proxy that replaces the group {group}\n");
+                draft.warn(format!(
+                    "port {index} was in the group {group}, so choose its proxy with care"
+                ));
+            }
+            text += &own;
         }
 
-        let mut add = |listen: u32, host: Option<&str>| {
-            let host = host.map_or_default(|host| format!("host = {}\n", toml_string(host)));
-            entries += &format!("[[route]]\nlisten = {listen}\n{host}{target}port = {position}\n");
-        };
-        let number = label("PORT").and_then(|text| text.parse().ok());
-        match number.unwrap_or(port.service_port) {
-            0 => {}
-            number => add(number, None),
-        }
-        let hosts = label("VHOST").into_iter().flat_map(|text| text.split(','));
-        for host in hosts.map(str::trim).filter(|host| !host.is_empty()) {
-            add(HTTP_PORT, Some(host));
-        }
+        marathon_lb::warn_of_app(!text.is_empty(), draft);
+        text
     }
 
-    let keys = draft.labels.keys();
-    let ignored = keys.filter(|key| key.strip_prefix(PREFIX).is_some_and(is_ignored));
-    warnings.extend(ignored.map(|key| format!("'mesos proxy' has nothing like the label {key}")));
-    let mut groups =
-        (draft.labels.iter()).filter(|(key, _)| key.starts_with(PREFIX) && key.ends_with("_GROUP"));
-    if !entries.is_empty() && groups.any(|(_, group)| group != "external") {
-        warnings.push("it was not in the group 'external', so choose its proxy with care".into());
+    fn accept(&mut self, text: &str) -> Result<(), String> {
+        let file = routes::parse(text).map_err(|mistake| mistake.text)?;
+        for route in file.routes {
+            let mut others = self.0.iter();
+            if let Some((other, rule)) =
+                others.find_map(|one| Some((one, route.conflict_with(one)?)))
+            {
+                return Err(format!("{other} has that port. {rule}"));
+            }
+            self.0.push(route);
+        }
+        Ok(())
     }
-    if !entries.is_empty() {
-        warnings.push("marathon-lb will not find this service. See its routes in the file".into());
-    } else if draft.labels.keys().any(|key| key.starts_with(PREFIX)) {
-        warnings.push("marathon-lb will not find this service. Write its routes by hand".into());
-    }
-    draft.warnings.extend(warnings);
-    entries
 }
 
-/// For a label without its prefix, such as `0_VHOST` or `GROUP`.
-fn is_ignored(name: &str) -> bool {
-    let setting = name.trim_start_matches(|letter: char| letter.is_ascii_digit());
-    !CONVERTED.contains(&setting.trim_start_matches('_'))
+fn keys(entry: &Entry) -> String {
+    let listen = match &entry.address {
+        Some(address) if address.contains(':') => format!("[{address}]:{}", entry.port).into(),
+        Some(address) => format!("{address}:{}", entry.port).into(),
+        None => Value::from(entry.port),
+    };
+    let values = [
+        ("listen", listen),
+        ("host", entry.host.clone().into()),
+        ("path", entry.path.clone().into()),
+        ("certificate", entry.certificate.clone().into()),
+        ("redirect-to-https", entry.redirects.then_some(true).into()),
+    ];
+    let given = values.iter().filter(|(_, value)| !value.is_null());
+    let lines = given.map(|(key, value)| format!("{key} = {}\n", toml_value(value)));
+    lines.collect()
 }

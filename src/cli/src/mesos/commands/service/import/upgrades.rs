@@ -10,7 +10,7 @@ pub fn convert(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
     let mut strategy = app.object("upgradeStrategy")?;
     let healthy = fraction(&mut strategy, "minimumHealthCapacity")?;
     let over = fraction(&mut strategy, "maximumOverCapacity")?;
-    draft.lose_unread(&strategy);
+    draft.report_unread(&strategy);
 
     // Marathon reports its default for every app, so that says nothing about this one.
     if (healthy, over) == (1.0, 1.0) {
@@ -20,8 +20,9 @@ pub fn convert(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
     let replicas = draft.get("replicas").and_then(Value::as_f64).unwrap_or(1.0);
     let replicas = replicas.max(1.0);
     let may_stop = replicas - (replicas * healthy).ceil();
+    let may_add = (replicas * (1.0 + over)).floor() - replicas;
     // If the app may neither shrink nor grow, Marathon also starts one extra instance.
-    let surge = (replicas * over).ceil().max(f64::from(may_stop == 0.0));
+    let surge = may_add.max(f64::from(may_stop == 0.0));
     draft.set("surge", (surge != 1.0).then_some(surge));
 
     if surge > 0.0 && may_stop > 0.0 {

@@ -74,10 +74,12 @@ fn labels(app: &mut Fields, draft: &mut Draft) -> Result<(), Invalid> {
         }
     }
 
-    if draft.labels.keys().any(|key| key.starts_with("traefik.")) {
-        draft.warn(
-            "Traefik reads the labels traefik.* from Marathon, and will not find this service",
-        );
+    for (reader, prefix) in [("Traefik", "traefik."), ("DC/OS", "DCOS_SERVICE_")] {
+        if draft.labels.keys().any(|key| key.starts_with(prefix)) {
+            draft.warn(format!(
+                "{reader} reads the labels {prefix}* from Marathon, and will not find this service"
+            ));
+        }
     }
     Ok(())
 }
@@ -150,7 +152,19 @@ fn mentioned_variables(draft: &Draft) -> BTreeSet<String> {
         let name = letters.take_while(|letter| letter.is_ascii_alphanumeric() || *letter == '_');
         name.collect::<String>()
     });
-    names.collect()
+    names.chain(logged_variables(draft)).collect()
+}
+
+/// Docker's log drivers take the names of variables without a `$`, also in patterns and templates.
+fn logged_variables(draft: &Draft) -> Vec<String> {
+    let options = texts(draft, "docker-option").into_iter();
+    let mut names = Vec::new();
+    for option in options.filter_map(|text| text.strip_prefix("log-opt=")) {
+        let words = option.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+        let is_variable = |word: &&str| option.starts_with("env=") || word.starts_with("MARATHON");
+        names.extend(words.filter(is_variable).map(str::to_owned));
+    }
+    names
 }
 
 /// `None` if the service has the variable, or if Marathon would not set it either.
@@ -158,7 +172,8 @@ fn why_unset(name: &str, ports: &[Port], draft: &Draft) -> Option<&'static str> 
     let extra = draft.get("extra-port").and_then(Value::as_array);
     let mut own = (0..=extra.map_or(0, Vec::len)).map(|position| format!("PORT{position}"));
     let is_own_port = draft.get("port").is_some() && (name == "PORT" || own.any(|one| one == name));
-    if is_own_port || draft.env.contains_key(name) {
+    let is_dockers = name == "MESOS_TASK_ID" && draft.get("containerizer").is_some();
+    if is_own_port || is_dockers || draft.env.contains_key(name) {
         return None;
     }
 
@@ -171,6 +186,8 @@ fn why_unset(name: &str, ports: &[Port], draft: &Draft) -> Option<&'static str> 
         Some(rest) => rest.parse::<usize>().ok()? < ports.len(),
         None if name == "HOST" => true,
         None if name == "MESOS_TASK_ID" || name.starts_with("MARATHON_APP_") => false,
+        // The start of a pattern, such as `MARATHON_.*`.
+        None if ["MARATHON", "MARATHON_", "MARATHON_APP"].contains(&name) => false,
         None => return None,
     };
     match (is_endpoint, draft.get("endpoint-env")) {

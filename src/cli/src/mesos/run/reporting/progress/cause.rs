@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use outcomes::brief;
+use outcomes::fit::owner_of;
 use outcomes::runner::Waiting;
 use proto::offered::take_scalars;
 use service_core::capacity::SCALARS;
@@ -64,6 +65,7 @@ pub async fn follow_offers(
 fn shortage(template: &Template, small: &SmallOffer) -> String {
     let lacks = |wanted: &(&str, f64)| {
         let mut offered = small.offer.resources.clone();
+        offered.retain(|one| template.definition.usable().includes(owner_of(one)));
         wanted.1 > 0.0 && take_scalars(&mut offered, &[*wanted]).is_none()
     };
     let wanted = std::iter::zip(SCALARS, template.definition.size());
