@@ -80,7 +80,15 @@ def test_an_unhealthy_task_shows_its_check_and_the_checks_output(mesos, batch):
     eventually(lambda: batch.pump() or batch.statuses["sick"][-1].get("healthy") is False, 60)
     shown = mesos("task show sick")
     assert f"Health check:  {command} (every 10 s)" in shown
+    assert "Start period:  0 s; if the task needs longer to start, raise the check's" in shown
     assert "NO INDEX" in shown
+
+
+def test_a_task_that_starts_too_slowly_names_the_start_period(mesos):
+    check = "--health-cmd false --health-start-period 0s --health-retries 1"
+    with mesos.running(f"run --name slow {check} -- sleep 1000") as (process, _):
+        process.wait(120)
+    assert "raise health-start-period" in mesos("task show slow")
 
 
 def test_a_watched_list_is_replaced_on_a_terminal(batch, terminal):
@@ -124,6 +132,10 @@ def test_every_list_can_be_watched(master, tmp_path, group):
         (["run", "-p", "8080:80", "--image", "nginx"], "listen on $PORT"),
         (["run", "-it", "--image", "busybox"], "mesos task exec"),
         (["service", "scale", "web=5"], "another --replicas"),
+        (["service", "stop", "db"], "replicas = 0"),
+        (["service", "rm", "db"], "framework teardown"),
+        (["service", "restart", "db"], "change a label"),
+        (["service", "apply", "db.toml"], "'mesos service reload'"),
         (["zebra"], "'mesos --help' lists"),
         (["maintenance", "schedule", "node1", "--start", "18446744073709551615s 1000000000ns"], "up to 100 years"),
         (["execute", "--master=127.0.0.1:1", '--task={"name": "a",}'], "Failed to load flag 'task'"),

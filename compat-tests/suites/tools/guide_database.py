@@ -51,7 +51,7 @@ class Site(World):
 
         database.make_image(directory)
         self.do("password")
-        self.password = (directory / "secrets/pg/password").read_text()
+        self.password = (directory / "secrets/db/pg/password").read_text()
         self.mesos.environment["PGPASSWORD"] = self.password
         self.do("create")
         self.volume = self.node.work_dir / "volumes/roles/db/pg-data"
@@ -61,7 +61,7 @@ class Site(World):
             self.flags["agent"] |= container_site.agent_flags(self.directory, self.hostnames.pop(0))
             self.flags["agent"]["resources"] = "cpus:4;mem:2048;disk:20000;ports:[31000-32000]"
             if kind == "ours":
-                self.flags["agent"] |= file_resolver(self.directory / "secrets")
+                self.flags["agent"] |= file_resolver(self.directory / "secrets", "true")
         return super().begin(program, kind, **place)
 
     def local(self, text):
@@ -260,7 +260,8 @@ def test_every_committed_row_survives_a_growth_and_a_move(site):
         site.do("create-new", "stop", "copy", "switch", "resume")
         check("node2")
         assert site.servers() == []
-        site.mesos("volume remove pg-data --agent node1 --yes")
+        site.do("release")
+        assert "node1" not in site.mesos("reservation list")
         check("node2")
     site.do("end")
 

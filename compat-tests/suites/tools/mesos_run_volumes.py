@@ -1,6 +1,7 @@
 """`mesos volume create`, and the volumes, labels and secrets of `mesos run` without a container."""
 
 import json
+import shutil
 import subprocess
 
 import pytest
@@ -60,6 +61,22 @@ def test_a_volume_is_created_once_on_a_reservation_of_its_own(node, mesos):
     assert "neither reserved nor in use" in too_large
     assert "role '*'" in mesos(f"{CREATE} --role *", status=1)
     assert reserved(mesos) == expected
+
+
+@pytest.mark.ours_only("Apache's agent fails the task with another message")
+def test_a_volume_whose_directory_was_deleted_has_a_way_back(node, mesos):
+    mesos(CREATE)
+    directory = node.agent.work_dir / "volumes/roles/db/pg"
+    shutil.rmtree(directory)
+
+    again = subprocess.run(["mesos", *CREATE.split()], env=mesos.environment, capture_output=True)
+    assert b"findmnt" in again.stderr and b"mkdir" in again.stderr and not directory.exists()
+    failure = mesos(f"run {PINNED} -- touch data/row", status=125)
+    assert str(directory) in failure and "mkdir" in failure
+
+    directory.mkdir()
+    mesos(f"run {PINNED} -- touch data/row")
+    assert (directory / "row").exists()
 
 
 @pytest.mark.parametrize("left", [100, 200, 30])

@@ -266,6 +266,19 @@ def test_a_sandbox_that_fills_the_disk_is_found(site):
 
 
 @long
+def test_output_that_fills_the_disk_is_truncated(site):
+    chatter = "yes DEBUG | head -c 230M; while sleep 1; do echo later; done"
+    site.start_shop().keep("db", chatter, resources=size(1, 512))
+    site.wait_finding("disk_filling", "agent1")
+    site.wait("mesos task logs db -n 1 | grep later")
+
+    with site.runbook("disk-full", "A running task's output is large") as page:
+        output = "/var/lib/mesos/slaves/*/frameworks/*/executors/db/runs/latest/stdout"
+        page.type("truncate -s 0 FILE", "agent1", FILE=output)
+        site.wait("mesos task logs db | head -n 1 | grep later")
+
+
+@long
 def test_old_logs_that_fill_the_disk_are_deleted(site):
     site.run("mkdir /var/lib/mesos/log; mount --bind /var/lib/mesos/log /var/log/mesos", "agent2")
     site.undo.callback(site.run, "umount /var/log/mesos", "agent2")

@@ -20,7 +20,7 @@ const SYNONYMS: [(&[&str], &str); 9] = [
 const MOST_SUGGESTIONS: usize = 3;
 
 /// Habits from Docker and Kubernetes: our command, the words that it lacks, and what to do instead.
-const HABITS: [(&str, &[&str], &str); 9] = [
+const HABITS: [(&str, &[&str], &str); 12] = [
     (
         "run",
         &["-P", "--publish-all", "--expose"],
@@ -57,7 +57,25 @@ const HABITS: [(&str, &[&str], &str); 9] = [
     ("service", &["logs"], "use 'mesos task logs --all SERVICE'"),
     (
         "service",
-        &["stop", "rm", "delete"],
+        &["stop"],
+        "set replicas = 0 in its file, and use 'mesos service reload'. If a command line of \
+         'mesos run' started it, stop that command and repeat it with --replicas 0",
+    ),
+    (
+        "service",
+        &["restart"],
+        "change a label in its file, such as label.restart = \"2\", and use 'mesos service reload'. \
+         To replace one replica, use 'mesos task kill TASK'",
+    ),
+    (
+        "service",
+        &["apply", "create", "deploy", "start"],
+        "edit the service files, and use 'mesos service reload'. If no process runs them yet, use \
+         'mesos run --file PATH'",
+    ),
+    (
+        "service",
+        &["rm", "delete"],
         "if 'mesos run' started the service, use 'mesos framework teardown NAME'. Remove a \
          service of a file from that file too",
     ),

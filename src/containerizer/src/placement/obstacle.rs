@@ -108,9 +108,11 @@ impl VolumeObstacle {
             Self::Indirect => "Give the task that other volume itself, at this container_path",
             Self::Docker(obstacle) => obstacle.remedy(),
             Self::Unseen => "Launch the task again afterwards",
-            Self::NoDirectory(_) | Self::NoDisk(_) => {
-                "Mount the volume's disk or restore the directory, and launch the task again"
+            Self::NoDirectory(_) => {
+                "Check that the agent's disks are mounted. Then restore the directory, or create \
+                 it empty with mkdir if its data is lost, and launch the task again"
             }
+            Self::NoDisk(_) => "Mount the volume's disk, and launch the task again",
             Self::InAgentsContainer(_) => {
                 "Copy the disk's files out of that container, and mount the disk's root into it \
                  with -v DIR:DIR"

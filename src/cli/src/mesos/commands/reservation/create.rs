@@ -21,6 +21,11 @@ use crate::mesos::output::note;
 use service_core::definition::values;
 
 pub(super) const LABEL: &str = "mesos.volume";
+/// The master lists a volume whose directory is gone. This command creates none, because an empty
+/// directory in place of a disk that is not mounted would let a database start without its data.
+const IF_DELETED: &str = "Its directory was not checked. If tasks report that as missing, check with \
+    'findmnt' on the agent that all disks are mounted. If the data is lost, create the directory \
+    with 'mkdir -p', and restore a backup";
 
 #[derive(clap::Args)]
 pub struct Create {
@@ -83,7 +88,11 @@ impl Create {
             return Err(failure.and("To enlarge it, use 'mesos volume grow'"));
         }
         let outcome = if has_existed { "exists" } else { "is created" };
-        cluster.format.done(&format!("{name} {outcome}."))
+        cluster.format.done(&format!("{name} {outcome}."))?;
+        if has_existed {
+            note(IF_DELETED);
+        }
+        Ok(())
     }
 }
 

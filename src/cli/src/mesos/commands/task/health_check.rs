@@ -1,4 +1,4 @@
-//! A task's health check as one line.
+//! A task's health check in words.
 
 use serde_json::Value;
 
@@ -21,6 +21,17 @@ pub fn describe(check: &Value) -> Option<String> {
         "{} (every {interval} s{consequence})",
         probe(check)
     ))
+}
+
+/// The time in which failures do not count, with the name of the setting. The protocol calls it a
+/// grace period, but in `mesos run` that is the time after SIGTERM.
+pub fn start_period(check: &Value, is_of_mesos_run: bool) -> String {
+    let seconds = check["grace_period_seconds"].as_f64().unwrap_or(10.0);
+    let setting = match is_of_mesos_run {
+        true => "health-start-period",
+        false => "the check's grace_period_seconds",
+    };
+    format!("{seconds} s; if the task needs longer to start, raise {setting}")
 }
 
 fn probe(check: &Value) -> String {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use libprocess::http::percent_encode;
 use proto::mesos::v1::{self, TaskStatus};
 use serde::{Deserialize, Serialize};
+use stout::mesos_run::{LABEL, LABEL_VALUE};
 
 use super::health_check;
 use crate::mesos::client::{Read, Scope};
@@ -192,6 +193,11 @@ fn print(life: &Life) -> Result<(), Failure> {
         };
         format!("requested at {}{late}", time::shown(kill.timestamp))
     });
+    let check = task.health_check.value();
+    let has_failed_check = life.history.iter().any(|step| step.healthy == Some(false));
+    let is_of_mesos_run = labels.contains(&format!("{LABEL}={LABEL_VALUE}"));
+    let start_period = (has_failed_check && !check.is_null())
+        .then(|| health_check::start_period(&check, is_of_mesos_run));
     output::fields(&[
         ("ID", &task.id),
         ("Name", &task.name),
@@ -203,6 +209,7 @@ fn print(life: &Life) -> Result<(), Failure> {
             "Health check",
             &life.health_check.as_deref().unwrap_or_default(),
         ),
+        ("Start period", &start_period.unwrap_or_default()),
         (
             "Exit status",
             &life
