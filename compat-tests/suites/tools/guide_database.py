@@ -282,3 +282,28 @@ def test_a_backup_is_restored_in_place_and_after_the_loss_of_the_host(site):
     assert site.query("SELECT number FROM numbers") == ["1"]
     assert (site.agents[1].work_dir / "volumes/roles/db/pg-data/PG_VERSION").exists()
     site.do("end")
+
+
+def test_the_nightly_job_saves_a_dump_that_can_be_restored(site):
+    jobs, backups = "guides/jobs.md", site.directory / "backups"
+    backups.mkdir()
+    job = site.local(blocks(jobs, "toml job")[0]).replace("/srv/backups", str(backups))
+    site.start(site.definition("docker"))
+    site.create_table()
+    site.query("INSERT INTO numbers VALUES (1)")
+
+    site.file.write_text(site.definition("docker") + job)
+    printed(site.mesos, site.local(step(jobs, "try-job").script))
+    (dump,) = backups.iterdir()
+    dump.unlink()
+
+    site.query("INSERT INTO numbers VALUES (2)")
+    site.file.write_text(site.file.read_text().replace("30 2 * * *", "* * * * *"))
+    site.mesos(site.local("service reload --control db.socket"))
+    site.wait_for(") succeeded")
+    step(jobs, "list-jobs").check(lambda: site.mesos("service list"))
+
+    site.query("DELETE FROM numbers")
+    max(backups.glob("db-*")).rename(site.directory / "db.dump")
+    site.do("restore")
+    assert site.query("SELECT number FROM numbers") == ["1", "2"]

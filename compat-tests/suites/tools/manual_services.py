@@ -12,7 +12,7 @@ from harness.cli import Mesos
 from harness.cluster import Cluster, start_master
 from harness.linux_agent import linux_agent
 from harness.long import long
-from harness.procedures import blocks, printed
+from harness.procedures import printed
 from harness.scripted_registry import Registry, layer, programs
 from harness.shown_output import step, steps, without_run_progress
 
@@ -64,7 +64,8 @@ def test_each_step_prints_what_the_guide_shows(mesos, registry):
     with contextlib.ExitStack() as service:
         for one in steps(JOBS) + steps(GUIDE):
             script = with_local_files(one.script, registry)
-            if one.label in ("execute", "deploy"):
+            # The suite `guide_database` runs the recurring job.
+            if one.label in ("execute", "deploy", "try-job", "list-jobs"):
                 continue
 
             if "--replicas" in script:
@@ -89,14 +90,3 @@ def test_the_deployment_script_succeeds_only_if_its_own_process_runs(mesos, tmp_
         assert "Update complete" in (tmp_path / "web.log").read_text()
     finally:
         os.kill(int((tmp_path / "pid").read_text()), signal.SIGKILL)
-
-
-@long
-def test_the_line_for_cron_runs_the_job(mesos, registry, tmp_path):
-    (line,) = blocks(JOBS, "crontab")
-    command = with_local_files(line.partition(" root ")[2], registry)
-    command = command.replace("/run/lock", str(tmp_path))
-    command = command.replace("--master=file:///etc/mesos/zk", "")
-
-    assert without_run_progress(printed(mesos, command)) == "250 orders.csv\n"
-    assert "completed" in mesos("service list --all")

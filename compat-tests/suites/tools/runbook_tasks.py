@@ -211,6 +211,28 @@ def test_a_service_of_a_file_gets_room_and_is_rolled_back_with_reloads(site):
     assert running_cart(site) == replica
 
 
+def test_a_job_that_fails_is_corrected_and_repeated(site):
+    def deploy_job(program):
+        keys = f'user = "root"\nschedule = "* * * * *"\ncommand = ["{program}"]'
+        site.write(f"{SERVICES}/report.toml", f"[report]\n{keys}", "master2")
+
+    for name in "cart", "report":
+        site.undo.callback(site.attempt, f"mesos framework teardown {name} --yes")
+    site.undo.callback(site.attempt, f"rm {SERVICES}/report.toml", "master2")
+    start_unit(site, "master2", "zk://zk1:2181/jobs")
+    deploy_job("false")
+    site.run(RELOAD, "master2")
+
+    with site.runbook("job-failed", "The run failed, timed out or was killed") as page:
+        page.see("see")
+        assert "exited with status 1" in page.type("mesos service show JOB", JOB="report")
+        deploy_job("true")
+        page.type(RELOAD, "master2")
+        # It is refused while a scheduled run is live.
+        again = page.quoted("mesos run --from FILES --service JOB", FILES=SERVICES, JOB="report")
+        site.wait(again, "master2")
+
+
 def test_services_of_files_get_their_scheduler_back_after_each_outage(site):
     def diagnose(page):
         finding = site.wait_finding("frameworks_disconnected", "'mesos run --file', last seen on")

@@ -13,6 +13,7 @@ mod faults;
 mod handshakes;
 mod history;
 mod hosts;
+mod jobs;
 mod limits;
 mod machines;
 mod masters;

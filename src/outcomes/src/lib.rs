@@ -28,6 +28,7 @@
 //!
 //! [`updates`] says how far the services of `mesos run` are in replacing their old [`version`]s.
 //! [`runner`] says where their scheduler runs, and why a replica waits.
+//! [`job`] has the state of a recurring job.
 //! [`fit`] has the rules by which their replicas are placed.
 //!
 //! A rolling [`drain`] has stricter rules of its own, because it acts on the result.
@@ -60,6 +61,7 @@ pub mod drain;
 mod exits;
 pub mod fit;
 mod index;
+pub mod job;
 mod launches;
 mod observation;
 mod quorum;

@@ -26,6 +26,8 @@ const RUNBOOKS: &[(&str, &str)] = &[
     ("frameworks_starved", "nothing-starts"),
     ("gpus_unusable", "launches-fail"),
     ("hosts_unmatched", "agent-unused"),
+    ("jobs_failed", "job-failed"),
+    ("jobs_missed", "job-failed"),
     ("kills_overdue", "kill-stuck"),
     ("launches_failing", "launches-fail"),
     ("launches_overdue", "task-stuck"),

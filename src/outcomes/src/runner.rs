@@ -4,6 +4,7 @@ use proto::mesos::FrameworkInfo;
 use serde::Serialize;
 
 use crate::brief;
+use crate::job::Job;
 use crate::version::{GROUP_LABEL, LABEL_PREFIX, labels_in, value_of};
 
 /// The label with all that a waiting replica asks for, in words.
@@ -23,6 +24,9 @@ pub struct Runner {
     pub subscribed: bool,
     /// Absent unless it is subscribed, because the labels outlast their process.
     pub waiting: Option<Waiting>,
+    /// Present for a recurring job.
+    #[serde(skip)]
+    pub job: Option<Job>,
 }
 
 /// Why a replica is not launched, as its scheduler reports it.
@@ -57,6 +61,7 @@ impl Runner {
             hostname: brief(hostname),
             subscribed,
             waiting: subscribed.then(waiting).flatten(),
+            job: Job::read(labels.clone()),
         })
     }
 

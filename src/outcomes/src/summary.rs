@@ -6,6 +6,7 @@ use proto::mesos::TaskState;
 use serde::Serialize;
 
 use crate::index::Index;
+use crate::job::{Job, Problem};
 use crate::replicas::{self, Replicas};
 use crate::runner::Runner;
 use crate::{Condition, Observation, Task, UpdateState, update};
@@ -40,6 +41,12 @@ pub struct Service {
     pub update: Option<UpdateState>,
     /// Present for a service of `mesos run`.
     pub runner: Option<Runner>,
+    /// Present for a recurring job of `mesos run`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub job: Option<Job>,
+    /// Whether that job has a problem other than a failed run.
+    #[serde(skip)]
+    pub has_missed_run: bool,
     /// What [`crate::assess`] finds wrong with it, and a stalled or failed update.
     pub problems: Vec<String>,
     /// The latest replica of the current version that has failed, with its message.
@@ -68,6 +75,7 @@ pub fn services(now: &Observation<'_>) -> Vec<Service> {
     }
 
     let all = replicas::all(&index).chain(declared_jobs(&index));
+    let all = all.chain(unlaunched_jobs(&index));
     let summaries = all.map(|service| {
         let own = problems.remove(&index.subject(service.framework, service.name));
         summarize(&index, &service, own.unwrap_or_default())
@@ -88,6 +96,26 @@ fn declared_jobs<'a>(index: &'a Index<'a>) -> impl Iterator<Item = Replicas<'a>>
     })
 }
 
+/// The recurring jobs of which the master knows no run.
+fn unlaunched_jobs<'a>(index: &'a Index<'a>) -> impl Iterator<Item = Replicas<'a>> {
+    let jobs = index.now.frameworks.iter().filter(|one| {
+        recurring_job(index, &one.id, &one.name).is_some()
+            && !(index.services).contains_key(&(&*one.id, one.name.to_string()))
+    });
+    jobs.map(|one| Replicas {
+        framework: &one.id,
+        name: &one.name,
+        tasks: Vec::new(),
+        wanted: None,
+    })
+}
+
+fn recurring_job<'a>(index: &Index<'a>, framework: &str, name: &str) -> Option<&'a Job> {
+    let framework = index.frameworks.get(framework)?;
+    let job = framework.runner.as_ref()?.job.as_ref();
+    job.filter(|_| framework.name == name && !framework.completed)
+}
+
 fn are_declared_jobs(tasks: &[&Task<'_>]) -> bool {
     !tasks.is_empty() && tasks.iter().all(|task| task.declared_job)
 }
@@ -100,8 +128,13 @@ fn summarize<'a>(index: &Index<'a>, service: &Replicas<'a>, mut problems: Vec<St
         .iter()
         .filter(|task| task.condition() == Condition::Crashed && index.is_recent(task));
 
+    let job = recurring_job(index, service.framework, service.name);
+    let of_job = job.map_or_default(|job| job.problems(index.now.time));
+    problems.extend(of_job.iter().map(ToString::to_string));
+
+    let is_scheduled = job.is_some_and(|job| !job.paused);
     let per_host = index.is_per_host(service.framework);
-    let is_current = !live.is_empty() || service.wanted > Some(0) || per_host;
+    let is_current = !live.is_empty() || service.wanted > Some(0) || per_host || is_scheduled;
     if is_current && !index.is_subscribed(service.framework) {
         problems.push("its scheduler is not subscribed".to_owned());
     }
@@ -117,7 +150,7 @@ fn summarize<'a>(index: &Index<'a>, service: &Replicas<'a>, mut problems: Vec<St
         framework_name: index.framework_name(service.framework).to_owned(),
         labeled: tasks.is_empty() || tasks.iter().any(|task| task.service_label.is_some()),
         presumed_job: service.is_job(),
-        declared_job: are_declared_jobs(tasks),
+        declared_job: are_declared_jobs(tasks) || job.is_some(),
         wanted: service.wanted,
         per_host,
         replicas: live.len(),
@@ -127,6 +160,8 @@ fn summarize<'a>(index: &Index<'a>, service: &Replicas<'a>, mut problems: Vec<St
         recent_failures: failures.count(),
         update: update.map(|update| update.state),
         runner: framework.and_then(|framework| framework.runner.clone()),
+        job: job.cloned(),
+        has_missed_run: of_job.iter().any(|one| !matches!(one, Problem::Failed(_))),
         problems,
         last_failure: last_failure(index, service),
         lingering: tasks.iter().filter(|task| lingers(task)).count(),

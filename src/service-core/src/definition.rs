@@ -13,6 +13,7 @@ pub mod keys;
 mod mounts;
 mod ports;
 mod replicas;
+pub mod schedule;
 mod secrets;
 pub mod task_labels;
 #[cfg(test)]
@@ -25,6 +26,7 @@ pub mod version;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use jiff::tz::TimeZone;
 use outcomes::fit::{Constraint, Only, Usable};
 
 pub use self::builder::{Builder, Given, Invalid, Spelling};
@@ -33,6 +35,7 @@ pub use self::docker_options::DockerOption;
 pub use self::mounts::{Mount, Source};
 pub use self::ports::{CheckedPort, Protocol, Published};
 pub use self::replicas::Replicas;
+pub use self::schedule::Schedule;
 pub use self::secrets::Secret;
 use crate::capacity::Size;
 
@@ -66,6 +69,9 @@ pub struct Definition {
     pub surge: Option<u16>,
     pub time_limit: Option<Duration>,
     pub start_timeout: Option<Duration>,
+    pub schedule: Option<Schedule>,
+    /// `None` for UTC.
+    pub time_zone: Option<TimeZone>,
     pub command: Vec<String>,
     pub image: Option<String>,
     pub containerizer: Containerizer,

@@ -14,6 +14,7 @@
 //! | What does the master know, and can that be trusted? | [`lists`] |
 //! | As which framework does a service subscribe, and when? | [`startup`], [`takeover`], [`volume_claims`] |
 //! | Which tasks are launched and killed? | [`scheduler`], [`placement`], [`capacity`], [`sites`] |
+//! | When does a recurring job run? | [`job`] |
 //! | Which service asks for what another has left of an offer? | [`leftovers`] |
 //! | Which process of a group runs the services, and what does a reload change? | [`group`] |
 //! | In which order does a process ask, decide and act? | [`runner`] |
@@ -38,6 +39,7 @@ mod backoff;
 pub mod capacity;
 pub mod definition;
 pub mod group;
+pub mod job;
 pub mod leftovers;
 pub mod lists;
 pub mod placement;

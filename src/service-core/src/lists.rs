@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use outcomes::amounts::Amounts;
+use outcomes::job::Job;
 use outcomes::version::{GROUP_LABEL, Versions};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -177,6 +178,11 @@ impl Framework {
     /// `None` unless it is a service of `mesos run`.
     pub fn versions(&self) -> Option<Versions> {
         Versions::read(self.labels.iter().map(|one| (&*one.key, &*one.value)))
+    }
+
+    /// `None` unless it is a recurring job.
+    pub fn job(&self) -> Option<Job> {
+        Job::read(self.labels.iter().map(|one| (&*one.key, &*one.value)))
     }
 
     pub fn label_values(&self, key: &str) -> impl Iterator<Item = &str> {

@@ -19,6 +19,7 @@ mod election;
 mod events;
 mod group;
 pub mod host;
+mod job;
 mod labels;
 mod member;
 mod races;

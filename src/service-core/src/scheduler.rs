@@ -22,6 +22,7 @@ mod hosts;
 mod offers;
 mod reboots;
 mod restoration;
+mod runs;
 mod surplus;
 mod tasks;
 #[cfg(test)]
@@ -101,6 +102,10 @@ pub enum Input {
     Sites(Sites),
     /// The response to [`Effect::ListAgents`].
     Agents(Agents),
+    /// Launch another single task, as the next run of a job.
+    BeginRun,
+    /// Follow this task as the single one.
+    AdoptRun(Task),
     /// Kill the single task.
     Interrupt,
     Tick,
@@ -215,6 +220,8 @@ pub struct Scheduler {
     /// The version that offers were last compared with.
     sought_version: String,
     too_small: Option<Box<SmallOffer>>,
+    /// When the `start-timeout` of the single task began.
+    waits_since: Duration,
     next_reconciliation: Duration,
     next_hostname_list: Duration,
     now: Duration,
@@ -263,6 +270,7 @@ impl Scheduler {
             is_subscribed: false,
             wants_offers: false,
             too_small: None,
+            waits_since: Duration::ZERO,
             next_reconciliation: Duration::ZERO,
             next_hostname_list: Duration::ZERO,
             now: Duration::ZERO,
@@ -295,6 +303,8 @@ impl Scheduler {
                 }
             }
             Input::Agents(agents) => self.set_agents(agents),
+            Input::BeginRun => self.begin_run(),
+            Input::AdoptRun(task) => self.adopt_run(task),
             Input::Interrupt => {
                 self.goal = Goal::Stop;
                 self.next_reconciliation = now;

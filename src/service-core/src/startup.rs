@@ -19,6 +19,7 @@ use crate::definition::Replicas;
 use crate::definition::version::{self, label};
 use crate::group::plan::Comparison;
 use crate::group::rules::{self, Hold, Record, Step};
+use crate::job::ledger::Listed;
 use crate::lists::{self, Agent, Framework, Lists};
 use crate::scheduler::{Input, Start, Task, Update};
 use crate::takeover::{self, Permissions, Refusal};
@@ -61,6 +62,8 @@ pub struct Subscription {
     pub user: Option<String>,
     pub labels: Vec<Label>,
     pub start: Start,
+    /// Present for a recurring job, unless its framework is new.
+    pub job: Option<Listed>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -100,6 +103,7 @@ impl Service {
             framework_id: None,
             user: None,
             labels: self.labels(),
+            job: self.listed_job(&choice, record),
             start: Start {
                 update: self.update_at_rest(),
                 ..Start::default()
@@ -127,7 +131,12 @@ impl Service {
             Choice::Existing(found) | Choice::Leave(found) => is_established(found, record),
             Choice::Unlisted(_) => true,
         };
-        let awaited = self.awaited_agents(lists, is_known, subscription.start.tasks.len());
+        let has_all_tasks = match &subscription.job {
+            Some(job) => job.is_recorded,
+            // With `replicas = "each"`, no other agent gets the replica of one that is absent.
+            None => Some(subscription.start.tasks.len()) >= self.definition().replicas().count(),
+        };
+        let awaited = self.awaited_agents(lists, is_known, has_all_tasks);
         Ok(match choice {
             _ if !awaited.is_empty() => Decision::Await(awaited),
             Choice::Leave(found) => Decision::Leave(found),
@@ -175,10 +184,32 @@ impl Service {
         }
     }
 
-    fn awaited_agents<'a>(&self, lists: &'a Lists, is_known: bool, tasks: usize) -> Vec<&'a Agent> {
+    fn listed_job(&self, choice: &Choice<'_>, record: Option<&Record>) -> Option<Listed> {
+        let (id, found) = match choice {
+            _ if !self.definition().is_job() => return None,
+            Choice::New => return None,
+            Choice::Existing(found) | Choice::Leave(found) => (&found.id, Some(*found)),
+            Choice::Unlisted(id) => (id, None),
+        };
+        let recorded_id = record.and_then(|record| record.job.as_ref()?.framework_id.as_ref());
+        let is_ours = |found: &Framework| match &self.origin {
+            Origin::Group(group) => found.group() == Some(group),
+            Origin::CommandLine(_) => false,
+        };
+        Some(Listed {
+            published: found.and_then(Framework::job),
+            is_recorded: recorded_id == Some(id) && found.is_none_or(is_ours),
+        })
+    }
+
+    fn awaited_agents<'a>(
+        &self,
+        lists: &'a Lists,
+        is_known: bool,
+        has_all: bool,
+    ) -> Vec<&'a Agent> {
         let definition = self.definition();
-        // With `replicas = "each"`, no other agent gets the replica of one that is absent.
-        if is_known && tasks >= definition.replicas().count().unwrap_or(0) {
+        if is_known && has_all {
             return Vec::new();
         }
 
@@ -206,6 +237,8 @@ impl Service {
     fn count_labels(&self, inherited: usize) -> Vec<Label> {
         let key = declared::framework_key(&self.definition().name);
         match self.definition().replicas() {
+            // It lacks no replica between its runs.
+            _ if self.definition().is_job() => Vec::new(),
             Replicas::Count(count) => vec![label(&key, count)],
             // The session corrects the number after its first list of the agents. Until then, 0
             // would wrongly say that no agent matches.
@@ -275,10 +308,13 @@ impl Service {
     }
 
     /// Whether a new framework must pass its [`Service::claim`] now. A stopped one gets no offer,
-    /// and neither does one that waits for a matching machine.
+    /// and neither does one that waits for a matching machine, or a job before its first slot.
     pub fn must_claim_at(&self, input: &Input) -> bool {
+        let definition = self.definition();
         match input {
-            Input::Subscribed => self.definition().is_stopped() || self.definition().is_per_host(),
+            Input::Subscribed => {
+                definition.is_stopped() || definition.is_per_host() || definition.is_job()
+            }
             _ => matches!(input, Input::Offers(_)),
         }
     }

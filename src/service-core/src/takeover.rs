@@ -62,9 +62,19 @@ pub enum Refusal {
     )]
     Held(String),
     #[error(
+        "a job cannot become a service, nor a service a job, and the master does not list its \
+         framework. Use another name"
+    )]
+    UnlistedOtherKind,
+    #[error(
         "its record in ZooKeeper names framework {0}, which has another name. Reload to fix that"
     )]
     WrongRecord(String),
+    #[error(
+        "a job cannot become a service, nor a service a job. Use another name, \
+         or first end it with 'mesos framework teardown {0}'"
+    )]
+    OtherKind(String),
     /// The group leaves the service alone.
     #[error(transparent)]
     NotPermitted(#[from] Hold),
@@ -151,6 +161,9 @@ fn check_owner(found: &Framework, definition: &Definition, principal: &str) -> R
             "" => "no --principal".to_owned(),
             principal => format!("--principal '{principal}'"),
         }));
+    }
+    if found.label_values(outcomes::job::LABEL).next().is_some() != definition.is_job() {
+        return Err(Refusal::OtherKind(found.id.clone()));
     }
     Ok(())
 }

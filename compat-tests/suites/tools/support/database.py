@@ -39,7 +39,7 @@ exec $drop "$@" -h '*' -k '' -B 256 -c jit=off
 def files_of_image() -> set[Path]:
     assert SERVER
     version = SERVER.parents[1]
-    programs = [SERVER, SERVER.with_name("initdb")]
+    programs = [SERVER, SERVER.with_name("initdb"), SERVER.with_name("pg_dump")]
     programs += [Path(str(shutil.which(name))) for name in ("flock", "setpriv")]
     linked = subprocess.check_output(["ldd", *programs], text=True).split()
     libraries = [Path(word) for word in linked if word.startswith("/") and word[-1] != ":"]
@@ -59,7 +59,7 @@ def make_image(directory: Path) -> None:
     contents["etc/passwd"] = b"root:x:0:0::/:/bin/sh\npostgres:x:999:999::/:/bin/sh\n"
 
     entries: list[Any] = [(path, tarfile.REGTYPE, data) for path, data in contents.items()]
-    tools = ("sh", "cat", "mkdir", "chown", "chmod", "touch")
+    tools = ("sh", "cat", "mkdir", "chown", "chmod", "touch", "mv", "date")
     entries += [(f"bin/{name}", tarfile.SYMTYPE, "busybox") for name in tools]
     entries += [(path, tarfile.DIRTYPE, None) for path in ("usr/share/zoneinfo", DATA[1:])]
 

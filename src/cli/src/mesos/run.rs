@@ -60,7 +60,13 @@ pub async fn run(arguments: &Arguments, options: &Options) -> Result<u8, Failure
         );
     }
 
-    let cluster = wait_for_master(Settings::new(options)?, options).await?;
+    let mut cluster = wait_for_master(Settings::new(options)?, options).await?;
+    if let Some(job) = service
+        .as_ref()
+        .filter(|one| arguments.runs_own_command(one))
+    {
+        job::refuse_overlap(&mut cluster, job, &definition).await?;
+    }
     let permissions = Permissions {
         update: arguments.update,
         force: arguments.force,

@@ -10,8 +10,8 @@ use super::remedy::Remedy;
 use super::scene::{Scene, counted};
 use super::work::Work;
 use super::{
-    Doctor, Survey, contact, countdowns, hosts, limits, machines, masters, overdue, proxy, quiet,
-    sandbox_data, schedulers, starvation, workload,
+    Doctor, Survey, contact, countdowns, hosts, jobs, limits, machines, masters, overdue, proxy,
+    quiet, sandbox_data, schedulers, starvation, workload,
 };
 use crate::views::viewer::Viewer;
 
@@ -161,6 +161,7 @@ pub(super) fn check_history(report: &mut Report, doctor: &Doctor, work: &Work<'_
     work.frameworks(report);
     work.updates(report);
     work.services(report);
+    jobs::check(report, scene);
 }
 
 /// Says what the leader's checks left out, so that nobody takes "0 findings" for an assurance.

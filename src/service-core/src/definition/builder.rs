@@ -121,6 +121,19 @@ impl Builder {
         }
     }
 
+    /// A single task with all options of a recurring job, including its command.
+    pub fn run_of(job: &Definition, name: Option<&str>) -> Self {
+        let mut builder = Self::like(job, name);
+        builder.definition = Definition {
+            name: builder.definition.name,
+            replicas: None,
+            schedule: None,
+            time_zone: None,
+            ..job.clone()
+        };
+        builder
+    }
+
     pub fn set(&mut self, key: &'static Key, given: Given<'_>) -> Result<(), Invalid> {
         // These replace what a task has from its service.
         match key.name {

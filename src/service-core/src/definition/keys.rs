@@ -5,7 +5,8 @@
 
 use super::{
     CheckedPort, ConfigFile, Containerizer, Definition, DockerOption, HealthCheck, Mount,
-    Published, Replicas, Secret, Spelling, constraints, ports, task_labels, uris, values,
+    Published, Replicas, Schedule, Secret, Spelling, constraints, ports, schedule, task_labels,
+    uris, values,
 };
 
 /// The words after `--` on the command line.
@@ -221,6 +222,21 @@ pub static KEYS: &[Key] = &[
         help: "Give up if a single task has found no agent after this time",
         ..Key::new("start-timeout", Form::Single(|to, text| {
             store(&mut to.start_timeout, values::time_limit(text))
+        }))
+    },
+    Key {
+        value_name: "CRON",
+        help: "Only in a service file: run as a job at these times, such as \"30 2 * * *\"",
+        ..Key::new("schedule", Form::Single(|to, text| {
+            store(&mut to.schedule, Schedule::parse(text))
+        }))
+    },
+    Key {
+        value_name: "NAME",
+        help: "Time zone of a schedule, such as Europe/Berlin [default: UTC]",
+        needs: &["schedule"],
+        ..Key::new("time-zone", Form::Single(|to, text| {
+            store(&mut to.time_zone, schedule::parse_zone(text))
         }))
     },
     Key {

@@ -36,6 +36,10 @@ fn is_reserved(key: &str) -> bool {
 pub fn all(definition: &Definition, ports: &[u64]) -> Vec<Label> {
     let mut labels = match definition.replicas {
         Some(replicas) => of_replica(replicas, definition),
+        None if definition.is_job() => vec![
+            label(declared::JOB, true),
+            label(service::LABEL, &definition.name),
+        ],
         None => vec![label(declared::JOB, true)],
     };
     labels.push(label(mesos_run::LABEL, mesos_run::LABEL_VALUE));

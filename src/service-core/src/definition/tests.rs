@@ -87,6 +87,8 @@ fn options_that_would_be_ignored_or_misread_are_refused() {
         ("--name a --replicas each --surge 1", "stops a host's"),
         ("--name a --replicas each --unique rack", "an attribute"),
         (&format!("{pinned} --replicas each"), "persistent volume"),
+        ("--schedule @daily", "only as a key of a service file"),
+        ("--time-zone UTC", "needs --schedule"),
         ("--unique rack:a", "such as rack"),
         ("--config-file a", "FILE:PATH"),
         ("--config-file a:/etc/", "file's name"),

@@ -92,14 +92,32 @@ fn companions(given: &BTreeSet<&str>, spelling: Spelling) -> Result<(), String> 
 
 /// Some options are only for a service, and some only for a single task.
 fn kind(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    if definition.is_job() {
+        return job(definition, spelling);
+    }
     let (key, kind) = match definition.replicas {
         None if !definition.unique.is_empty() => ("unique", "a service, with --replicas"),
         None if definition.surge.is_some() => ("surge", "a service, with --replicas"),
-        Some(_) if definition.time_limit.is_some() => ("time-limit", "a single task"),
-        Some(_) if definition.start_timeout.is_some() => ("start-timeout", "a single task"),
+        Some(_) if definition.time_limit.is_some() => ("time-limit", "a single task or a job"),
+        Some(_) if definition.start_timeout.is_some() => {
+            ("start-timeout", "a single task or a job")
+        }
         _ => return Ok(()),
     };
     Err(format!("{} is only for {kind}", spelling.of(key)))
+}
+
+fn job(definition: &Definition, spelling: Spelling) -> Result<(), String> {
+    let cause = match spelling {
+        Spelling::CommandLine => "--schedule works only as a key of a service file, with --file",
+        _ if !matches!(definition.replicas().count(), Some(0 | 1)) => {
+            "A job has one run at a time. Its 'replicas' must be 1, or 0 to pause it"
+        }
+        _ if !definition.unique.is_empty() => "'unique' cannot be combined with 'schedule'",
+        _ if definition.surge.is_some() => "'surge' cannot be combined with 'schedule'",
+        _ => return Ok(()),
+    };
+    Err(cause.to_owned())
 }
 
 fn downloads(definition: &Definition, spelling: Spelling) -> Result<(), String> {

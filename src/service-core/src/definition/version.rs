@@ -4,6 +4,7 @@
 //! Later releases must compute the same, so a new option must have no label unless it is given.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use outcomes::version::{LABEL_PREFIX, hash, of_labels};
 use proto::mesos::v1::Label;
@@ -80,6 +81,7 @@ pub fn labels(definition: &Definition) -> Vec<Label> {
     ];
     values.extend(container_values(definition));
     values.extend(further_values(definition));
+    values.extend(job_values(definition));
     values.retain(|(_, value)| !value.is_null());
 
     let labels = values.into_iter().map(|(option, value)| {
@@ -128,6 +130,19 @@ fn further_values(definition: &Definition) -> [(&'static str, Value); 9] {
         ("unreserved", switch(definition.unreserved)),
         ("health-port", json!(checked_port)),
         ("health-accept-redirect", accepts_redirect),
+    ]
+}
+
+/// Each is null unless its option is given.
+fn job_values(definition: &Definition) -> [(&'static str, Value); 4] {
+    let seconds = |limit: Option<Duration>| json!(limit.map(|limit| limit.as_secs_f64()));
+    let schedule = definition.schedule.as_ref().map(|one| &one.text);
+    let zone = definition.time_zone.as_ref().map(|one| one.iana_name());
+    [
+        ("schedule", json!(schedule)),
+        ("time-zone", json!(zone)),
+        ("time-limit", seconds(definition.time_limit)),
+        ("start-timeout", seconds(definition.start_timeout)),
     ]
 }
 

@@ -5,6 +5,7 @@ use outcomes::declared;
 use super::rules::{self, Found, Record, State};
 use crate::Definition;
 use crate::definition::version::SURGE_LABEL;
+use crate::job::ledger::Ledger;
 use crate::lists::{Framework, Lists};
 use crate::takeover::{self, Permissions, Refusal};
 use crate::volume_claims::{self, Claims};
@@ -32,6 +33,8 @@ pub struct Reload<'a> {
     pub record: Option<&'a Record>,
     /// The definition that the process had before.
     pub current: Option<&'a Definition>,
+    /// In seconds since 1970.
+    pub now: i64,
 }
 
 impl<'a> Comparison<'a> {
@@ -96,7 +99,11 @@ impl<'a> Comparison<'a> {
     /// One word, and its details.
     pub fn action(&self, definition: &Definition) -> (&'static str, String) {
         let Some(framework) = self.framework else {
-            return ("start", definition.replicas().in_words());
+            return match &definition.schedule {
+                Some(_) if definition.is_stopped() => ("start", "a paused job".to_owned()),
+                Some(schedule) => ("start", format!("a job at {}", schedule.text)),
+                None => ("start", definition.replicas().in_words()),
+            };
         };
 
         let mut changes = self.changed_keys.clone();
@@ -140,6 +147,11 @@ impl Reload<'_> {
         if found.is_none() && record.framework_id.is_some() && self.may_move(definition) {
             return Err(Refusal::UnknownVolumes);
         }
+        let is_unlisted = found.is_none() && record.framework_id.is_some();
+        if is_unlisted && record.job.is_some() != definition.is_job() {
+            return Err(Refusal::UnlistedOtherKind);
+        }
+        record.job = Ledger::new(record.job.take(), definition, self.now).map(|one| one.job);
 
         let is_current = self.current.is_some_and(|one| one.hash() == hash);
         Ok((!is_current || self.record != Some(&record)).then_some(record))
@@ -168,9 +180,11 @@ impl Record {
 
 fn scale(definition: &Definition, framework: &Framework) -> Option<String> {
     let key = declared::framework_key(&definition.name);
-    let before = match framework.is_per_host() {
-        true => declared::EACH,
-        false => framework.label_values(&key).next().unwrap_or("?"),
+    let before = match framework.job() {
+        Some(job) if job.paused => "0",
+        Some(_) => "1",
+        None if framework.is_per_host() => declared::EACH,
+        None => framework.label_values(&key).next().unwrap_or("?"),
     };
     let after = definition.replicas().to_string();
     if before != after {

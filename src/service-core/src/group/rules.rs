@@ -10,6 +10,7 @@
 //!
 //! A record can only permit a definition that the process has read from its own files.
 
+use outcomes::job::Job;
 use serde::{Deserialize, Serialize};
 
 /// Its JSON is stored in ZooKeeper, and every later release must read it.
@@ -20,6 +21,9 @@ pub struct Record {
     /// The hash of the definition that was last applied.
     pub definition: String,
     pub state: State,
+    /// The ledger of a recurring job, which reloads keep.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub job: Option<Job>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
@@ -123,5 +127,9 @@ pub fn applied(
         framework_id,
         definition: definition.to_owned(),
         state: State::Running,
+        // A teardown is the deliberate way to forget a job's slots.
+        job: earlier
+            .filter(|record| record.state != State::Ended && !is_void)
+            .and_then(|record| record.job.clone()),
     }
 }

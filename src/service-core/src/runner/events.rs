@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use outcomes::job::Job;
+
 use super::{Host, Leadership};
 use crate::Definition;
 use crate::group::rules::{Hold, Record};
@@ -84,6 +86,9 @@ pub enum ServiceEvent<'a, Failure> {
     },
     CannotRecordFailedUpdate(&'a Failure),
     CannotPublishWait(&'a Failure),
+    /// With the state before and after, which is stored. The first `before` is empty.
+    JobChanged(&'a Job, &'a Job),
+    CannotPublishJob(&'a Failure),
 }
 
 pub enum GroupEvent<'a, H: Host> {

@@ -33,6 +33,8 @@ pub trait Host: Clock + Sized + 'static {
     type Task;
 
     fn spawn(&self, work: impl Future<Output = ()> + 'static) -> Self::Task;
+    /// In seconds since 1970. It can jump in both directions.
+    fn wall_time(&self) -> i64;
     /// It differs in each call and each process.
     fn unique_id(&self) -> String;
     /// Empty without credentials.

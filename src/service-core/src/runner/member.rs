@@ -4,6 +4,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use outcomes::job::Job;
+
 use super::records::Records;
 use super::{End, Error, Host, Runner, Service, ServiceEvent};
 use crate::Definition;
@@ -98,19 +100,31 @@ impl<H: Host> Member<H> {
 
     /// Must succeed before the framework launches a task.
     pub async fn store_id(&self, id: &str) -> Result<(), H::Failure> {
-        self.store(Some(id.to_owned()), State::Running).await
+        self.store(Some(id.to_owned()), State::Running, None).await
+    }
+
+    /// Must succeed before a run is launched, and before its end is acknowledged.
+    pub async fn store_job(&self, id: &str, job: &Job) -> Result<(), H::Failure> {
+        let (id, job) = (Some(id.to_owned()), Some(job.clone()));
+        self.store(id, State::Running, job).await
     }
 
     async fn set_state(&self, state: State) -> Result<(), H::Failure> {
-        let id = self.record().and_then(|record| record.framework_id);
-        self.store(id, state).await
+        let record = self.record().unwrap_or_default();
+        self.store(record.framework_id, state, record.job).await
     }
 
-    async fn store(&self, framework_id: Option<String>, state: State) -> Result<(), H::Failure> {
+    async fn store(
+        &self,
+        framework_id: Option<String>,
+        state: State,
+        job: Option<Job>,
+    ) -> Result<(), H::Failure> {
         let record = Record {
             framework_id,
             definition: self.hash.clone(),
             state,
+            job,
         };
         if self.record().as_ref() == Some(&record) {
             return Ok(());

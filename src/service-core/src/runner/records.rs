@@ -57,7 +57,7 @@ impl<C: Candidacy> Records<C> {
 
     pub async fn set(&self, name: &str, record: Record) -> Result<(), Error> {
         if let Some(leadership) = &self.leadership {
-            let data = serde_json::to_vec(&record).expect("a record has only strings");
+            let data = serde_json::to_vec(&record).expect("a record has only strings and numbers");
             with_retries(leadership, || {
                 leadership.candidacy.write_record(name, &data)
             })

@@ -7,6 +7,7 @@ use std::time::Duration;
 use proto::mesos::v1::{FrameworkId, Labels};
 
 use super::host::Subscription as _;
+use super::job::Recurring;
 use super::member::Member;
 use super::{Error, Host, Runner, ServiceEvent, Session};
 use crate::Definition;
@@ -63,17 +64,20 @@ impl<H: Host> Service<'_, H> {
     pub async fn supervise(&mut self) -> Result<End, H::Failure> {
         let mut framework = self.runner.host.framework(self.definition())?;
 
-        let subscription = match self.await_decision().await? {
+        let mut subscription = match self.await_decision().await? {
             Ok(subscription) => subscription,
             Err(end) => return Ok(end),
         };
+        let template = self.core.template.clone();
+        let mut job =
+            (self.member).and_then(|one| Recurring::take_over(one, &template, &mut subscription));
         framework.id = subscription.framework_id.map(|value| FrameworkId { value });
         framework.user = subscription.user.unwrap_or(framework.user);
         framework.labels = Some(Labels {
             labels: subscription.labels,
         });
 
-        let (start, template) = (subscription.start, self.core.template.clone());
+        let start = subscription.start;
         let (update, owns_name) = (start.update, framework.id.is_some());
         self.note(ServiceEvent::Starts {
             template: &template,
@@ -83,8 +87,12 @@ impl<H: Host> Service<'_, H> {
         let leadership = self
             .member
             .and_then(|one| one.term.records.leadership.clone());
-        let (runner, goal) = (self.runner.clone(), Goal::of_service(self.definition()));
-        let mut session = Session::start(runner, leadership, framework, goal, template, start)?;
+        let (goal, launched) = match job {
+            Some(_) => (Goal::Stop, crate::job::run_template(&template).into()),
+            None => (Goal::of_service(self.definition()), template.clone()),
+        };
+        let runner = self.runner.clone();
+        let mut session = Session::start(runner, leadership, framework, goal, launched, start)?;
         self.note(ServiceEvent::HasUpdate(
             update,
             session.scheduler.old_count(),
@@ -92,7 +100,7 @@ impl<H: Host> Service<'_, H> {
 
         // The master's error alone proves no successor: a late SUBSCRIBE of this process causes the
         // same one. And a displaced process may first notice that a call is refused.
-        match self.follow(&mut session, owns_name).await {
+        match self.follow(&mut session, job.as_mut(), owns_name).await {
             Err(failure) => {
                 let successor = self.successor(&session.framework_id).await;
                 successor.map(End::Displaced).ok_or(failure)
@@ -104,6 +112,7 @@ impl<H: Host> Service<'_, H> {
     async fn follow(
         &mut self,
         session: &mut Session<H>,
+        mut job: Option<&mut Recurring<'_, H>>,
         mut owns_name: bool,
     ) -> Result<End, H::Failure> {
         let mut has_warned = false;
@@ -128,6 +137,7 @@ impl<H: Host> Service<'_, H> {
             // This comes before the scheduler sees an offer, so the ID is stored before any launch.
             if let Some(member) = self.member
                 && owns_name
+                && job.is_none()
                 && matches!(input, Input::Subscribed | Input::Offers(_))
             {
                 member.store_id(&session.framework_id).await?;
@@ -140,6 +150,10 @@ impl<H: Host> Service<'_, H> {
                 }
             }
 
+            if let Some(job) = &mut job {
+                job.step(session, input).await?;
+                continue;
+            }
             session.decide(input);
             self.live_replicas = Some(session.scheduler.live().count());
             while let Some(report) = session.execute().await? {
@@ -150,7 +164,7 @@ impl<H: Host> Service<'_, H> {
                     wanted: session.scheduler.wanted_count(),
                 });
             }
-            session.publish_labels().await?;
+            session.publish_labels(None).await?;
         }
         Ok(End::TornDown)
     }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use outcomes::job::Job;
 use outcomes::runner::Waiting;
 use outcomes::version::FAILED_VERSION_LABEL;
 use proto::mesos::v1::FrameworkInfo;
@@ -60,6 +61,8 @@ pub struct Session<H: Host> {
     published: Option<Waiting>,
     /// The number of hosts that this session has put into them.
     published_hosts: Option<usize>,
+    /// What they say about a job.
+    published_job: Option<Job>,
     /// When the master last refused to change them.
     refused_at: Option<Duration>,
 }
@@ -77,6 +80,7 @@ impl<H: Host> Session<H> {
         runner.host.unique_id().hash(&mut seed);
         Ok(Self {
             subscription: runner.host.subscribe(&framework, leadership.clone())?,
+            published_job: None,
             scheduler: Scheduler::new(goal, template.clone(), start, seed.finish()),
             started: runner.host.now(),
             runner,
@@ -256,9 +260,10 @@ impl<H: Host> Session<H> {
         }
     }
 
-    /// Makes the framework's labels say why a replica waits, and how many hosts should have one.
-    /// All effects must have been executed, because the call repeats the last SUPPRESS or REVIVE.
-    pub async fn publish_labels(&mut self) -> Result<(), H::Failure> {
+    /// Makes the framework's labels say why a task waits, how many hosts should have one, and the
+    /// state of its `job`. All effects must have been executed, because the call repeats the last
+    /// SUPPRESS or REVIVE.
+    pub async fn publish_labels(&mut self, job: Option<&Job>) -> Result<(), H::Failure> {
         let hosts = self.scheduler.wanted_hosts();
         let is_subscribed = !self.framework_id.is_empty() && self.disconnections == 0;
         let is_paused = self
@@ -268,13 +273,15 @@ impl<H: Host> Session<H> {
         // interrupts a wait does not clear its cause.
         let earlier = || self.published.clone().filter(|_| self.wants_offers);
         let waiting = self.subscription.cause_of_wait().or_else(earlier);
-        let is_current = waiting == self.published && hosts == self.published_hosts;
+        let is_current = waiting == self.published
+            && hosts == self.published_hosts
+            && job == self.published_job.as_ref();
         if is_current || !is_subscribed || is_paused {
             return Ok(());
         }
         self.check_leadership()?;
 
-        let mut framework = labels::with_waiting(&self.framework, waiting.as_ref());
+        let mut framework = labels::with_state(&self.framework, waiting.as_ref(), job);
         if let Some(count) = hosts {
             labels::set_count(&mut framework, count);
         }
@@ -286,12 +293,16 @@ impl<H: Host> Session<H> {
             Ok(Delivery::Confirmed) => {
                 (self.framework, self.published, self.refused_at) = (framework, waiting, None);
                 self.published_hosts = hosts;
+                self.published_job = job.cloned();
             }
             // The next subscription restores the labels that the master last accepted.
             Ok(Delivery::Unknown) => {}
             Err(failure) => {
                 if self.refused_at.replace(self.elapsed()).is_none() {
-                    self.note(ServiceEvent::CannotPublishWait(&failure));
+                    self.note(match job {
+                        Some(_) => ServiceEvent::CannotPublishJob(&failure),
+                        None => ServiceEvent::CannotPublishWait(&failure),
+                    });
                 }
             }
         }

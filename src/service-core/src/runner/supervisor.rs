@@ -123,6 +123,7 @@ impl<H: Host> Supervisor<H> {
             principal: &self.host().principal(),
             record: earlier.as_ref(),
             current: files.current.get(name),
+            now: self.host().wall_time(),
         };
         let applied = reload.apply(definition, lists);
         let Some(record) = applied.map_err(Error::ReloadRefused)? else {

@@ -276,7 +276,8 @@ impl Scheduler {
 
     /// A launched task is left alone, because it may run although its status has not arrived.
     pub(super) fn enforce_start_timeout(&mut self) {
-        let is_late = (self.definition().start_timeout).is_some_and(|limit| self.now >= limit);
+        let limit = self.definition().start_timeout;
+        let is_late = limit.is_some_and(|limit| self.now >= self.waits_since + limit);
         if is_late && self.goal == Goal::Once && self.tasks.is_empty() {
             self.goal = Goal::Stop;
             self.report(Report::NotLaunched);

@@ -61,6 +61,7 @@ fn lists(frameworks: &[Value], recovering: &str) -> Lists {
 
 fn record(definition: &Definition, id: Option<&str>) -> Record {
     Record {
+        job: None,
         framework_id: id.map(str::to_owned),
         definition: definition.hash(),
         state: State::Running,
@@ -126,6 +127,7 @@ fn a_reload_does_not_move_a_service_that_a_new_master_does_not_list() {
     let applied = record(&before, Some("1"));
     let reload = |current, definition: &Definition| {
         let reload = Reload {
+            now: 0,
             group: "group",
             principal: "",
             record: Some(&applied),
@@ -156,6 +158,7 @@ fn a_reload_does_not_record_a_framework_that_has_yet_to_claim_its_name() {
     let recorded_id = |earlier_id, tasks| {
         let earlier = record(&definition, earlier_id);
         let reload = Reload {
+            now: 0,
             group: "group",
             principal: "",
             record: Some(&earlier),

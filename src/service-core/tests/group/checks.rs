@@ -88,6 +88,9 @@ impl World {
     /// A member has written its record, or a reload that has `applied` a definition.
     pub fn note_record(&mut self, name: &str, record: &Record, applied: Option<&Definition>) {
         self.log(format_args!("The record of {name} is {record:?}"));
+        if let Some(job) = &record.job {
+            return self.note_ledger(job);
+        }
         if let Some(definition) = applied {
             return self.note_applied(definition, record);
         }

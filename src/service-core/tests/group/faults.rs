@@ -8,7 +8,7 @@ use crate::files::{AGENTS, DB, Table, WEB};
 use crate::simulation::Simulation;
 use crate::world::{TERMINAL, World};
 
-type Fault = fn(&mut Simulation);
+pub type Fault = fn(&mut Simulation);
 
 /// The limits of the time between two faults, in seconds.
 const PAUSES: &[usize] = &[1, 4, 20, 50];
@@ -32,6 +32,24 @@ const FAULTS: &[(usize, Fault)] = &[
     (1, Simulation::tear_down_service),
     (2, Simulation::toggle_command_line),
 ];
+
+/// Those that need no service.
+pub const OUTAGES: &[Fault] = &[
+    |all| all.world().fail_over(),
+    Simulation::restart_beside_master,
+    Simulation::restart_process,
+    Simulation::restart_process,
+    Simulation::pause_process,
+    Simulation::cut_off_from_master,
+    Simulation::cut_off_from_zookeeper,
+    Simulation::stop_zookeeper,
+    |all| all.world().partition_agent(),
+    |all| all.world().partition_agent(),
+    |all| all.world().reboot_agent(),
+    |all| all.world().drain_agent(),
+    |all| all.world().harm_replica(),
+];
+pub const LOSS_OF_RECORDS: Fault = Simulation::delete_records;
 
 impl World {
     pub fn random_scale(&mut self, name: &str) -> usize {
@@ -123,7 +141,7 @@ impl Simulation {
     }
 
     /// One of the `limits` applies, in seconds.
-    fn pass_time(&mut self, limits: &[usize]) {
+    pub fn pass_time(&mut self, limits: &[usize]) {
         let mut world = self.world();
         let limit = world.pick(limits);
         let time = world.within(limit) - world.now;
@@ -132,7 +150,7 @@ impl Simulation {
     }
 
     /// Mostly the leader's.
-    fn pick_machine(&self) -> usize {
+    pub fn pick_machine(&self) -> usize {
         let mut world = self.world();
         let leader = (0..self.size).find(|machine| world.leads(*machine));
         let any = world.below(self.size);
@@ -212,6 +230,15 @@ impl Simulation {
         let until = world.within(30);
         world.log(format_args!("p{machines:?} lose ZooKeeper until {until:?}"));
         for machine in &mut world.machines[machines] {
+            machine.without_zookeeper_until = until;
+        }
+    }
+
+    fn stop_zookeeper(&mut self) {
+        let mut world = self.world();
+        let until = world.end_of_outage();
+        world.log(format_args!("ZooKeeper is down until {until:?}"));
+        for machine in &mut world.machines {
             machine.without_zookeeper_until = until;
         }
     }

@@ -152,6 +152,10 @@ impl host::Host for Host {
         job
     }
 
+    fn wall_time(&self) -> i64 {
+        self.world().wall_time(self.machine)
+    }
+
     fn unique_id(&self) -> String {
         self.world().random().to_string()
     }

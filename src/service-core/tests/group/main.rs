@@ -1,6 +1,6 @@
 //! Tests the runner in one model of a cluster, on a virtual clock. [`scenarios`] has the cases of
 //! one scheduler, and [`drain`] those of several during a drain. This file runs a whole group of
-//! `mesos run --file` under seeded faults.
+//! `mesos run --file` under seeded faults, and [`jobs`] one with a recurring job.
 //!
 //! ```text
 //!  faults ─► files, signals ─► the real runner, in each process ─► host ─► cluster, zookeeper
@@ -17,6 +17,7 @@ mod drain;
 mod faults;
 mod files;
 mod host;
+mod jobs;
 mod recovery;
 mod scenarios;
 mod simulation;

@@ -84,6 +84,12 @@ impl Simulation {
         simulation
     }
 
+    /// Before the first tick.
+    pub fn resize(&mut self, size: usize) {
+        self.size = size;
+        self.starts = std::array::from_fn(|machine| (machine < size).then_some(Duration::ZERO));
+    }
+
     pub fn world(&self) -> RefMut<'_, World> {
         self.world.borrow_mut()
     }

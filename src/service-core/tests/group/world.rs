@@ -14,6 +14,7 @@ use service_core::runner::Leadership;
 use crate::checks::Facts;
 use crate::cluster::{Agent, Allocation, Master, Replica};
 use crate::host::Candidacy;
+use crate::jobs::History;
 use crate::zookeeper::ZooKeeper;
 
 pub const TICK: Duration = Duration::from_millis(500);
@@ -103,6 +104,8 @@ pub struct Machine {
     pub files: Rc<Definitions>,
     pub has_reload_request: bool,
     pub paused_until: Duration,
+    /// In seconds: how far its wall clock is ahead.
+    pub clock_error: i64,
     pub without_master_until: Duration,
     pub without_zookeeper_until: Duration,
     /// That of its process, for the checks.
@@ -152,6 +155,7 @@ pub struct World {
     pub kills: usize,
     /// By the name of a service of the group.
     pub facts: BTreeMap<&'static str, Facts>,
+    pub job: History,
     /// The services that the last reload of a leader has refused.
     pub refused: Option<Vec<String>>,
     pub outcome: Outcome,
@@ -190,6 +194,7 @@ impl World {
             launched: BTreeSet::new(),
             kills: 0,
             facts: BTreeMap::new(),
+            job: History::default(),
             refused: None,
             outcome: Outcome::default(),
             is_traced,

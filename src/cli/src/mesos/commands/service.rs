@@ -6,6 +6,7 @@ mod diff;
 mod endings;
 mod forgotten;
 mod import;
+mod job;
 mod machines;
 mod stored_image;
 mod wait;
@@ -41,7 +42,7 @@ const DIFF_WAIT: Duration = Duration::from_secs(600);
 
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// List the services that have or want a replica, or have a problem
+    /// List the services that have or want a replica, or have a problem, and recurring jobs
     #[command(after_help = "Example: mesos service list --framework marathon")]
     List {
         /// Include declared jobs, and services whose tasks have all ended
@@ -103,6 +104,7 @@ struct Service {
 impl From<outcomes::Service> for Service {
     fn from(summary: outcomes::Service) -> Self {
         let expected = summary.wanted.unwrap_or(summary.replicas);
+        let of_job = summary.job.as_ref().map(|one| job::state(one, &summary));
         let state = match (summary.problems.is_empty(), summary.replicas) {
             (_, replicas) if is_told_to_stop(&summary) => match replicas + summary.lingering {
                 0 => "stopped",
@@ -117,7 +119,7 @@ impl From<outcomes::Service> for Service {
         };
         Self {
             id: format!("{}@{}", summary.name, summary.framework_id),
-            state,
+            state: of_job.unwrap_or(state),
             last_start: Some(summary.last_start).filter(|time| *time > 0.0),
             summary,
         }
@@ -148,6 +150,7 @@ impl Named for Service {
             || !self.summary.problems.is_empty()
             || is_told_to_stop(&self.summary)
             || self.summary.per_host
+            || self.summary.job.is_some()
     }
     fn detail(&self) -> String {
         let state = self.state_in_words();
@@ -191,7 +194,11 @@ impl Service {
     }
 
     fn is_current_service(&self) -> bool {
-        self.is_current() && !self.summary.declared_job
+        self.is_current() && !self.is_single_task()
+    }
+
+    fn is_single_task(&self) -> bool {
+        self.summary.declared_job && self.summary.job.is_none()
     }
 
     fn kind(&self) -> &'static str {
@@ -389,6 +396,10 @@ fn table(services: &[Service], has_jobs: bool) -> Table {
         "Failures",
     ];
     titles.extend(has_jobs.then_some("Last start"));
+    let has_schedules = services.iter().any(|one| one.summary.job.is_some());
+    if has_schedules {
+        titles.extend(["Last result", "Next run"]);
+    }
     let mut table = Table::new(&titles, &["Kind", "Named by", "Framework ID", "Problems"]);
 
     for service in services {
@@ -409,7 +420,12 @@ fn table(services: &[Service], has_jobs: bool) -> Table {
             &summary.problems.join("; "),
         ];
         let started = if has_jobs { &started[..] } else { &[] };
-        table.row(&[&usual[..], started, &wide[..]].concat());
+        let runs: [&dyn Display; 2] = [
+            &summary.job.as_ref().map_or("", job::last_result),
+            &summary.job.as_ref().map_or_default(job::next_run),
+        ];
+        let runs = if has_schedules { &runs[..] } else { &[] };
+        table.row(&[&usual[..], started, runs, &wide[..]].concat());
     }
     table
 }
@@ -418,7 +434,7 @@ fn table(services: &[Service], has_jobs: bool) -> Table {
 fn hide_namesake_jobs(services: &mut Vec<Service>, typed: &str) {
     let mut current = services.iter().filter(|one| one.is_current_service());
     if current.any(|service| service.name() == typed) {
-        services.retain(|service| !service.summary.declared_job);
+        services.retain(|service| !service.is_single_task());
     }
 }
 
@@ -467,6 +483,16 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
         });
     }
 
+    match &summary.job {
+        Some(recurring) => job::show(service, recurring)?,
+        None => show_fields(service, &addresses)?,
+    }
+    task::table(tasks).section("Tasks", BRIEF, cluster.format)?;
+    endings::table(&ended_tasks).section("Ended tasks", BRIEF, cluster.format)
+}
+
+fn show_fields(service: &Service, addresses: &[Address<'_>]) -> Result<(), Failure> {
+    let summary = &service.summary;
     let runner = summary.runner.as_ref();
     let waiting = runner.and_then(|runner| runner.waiting.as_ref());
     let of_files = runner.filter(|runner| runner.from_files);
@@ -489,7 +515,7 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
             &format!("{} of {}", summary.healthy, service.expected()),
         ),
         ("Agents", &summary.agents),
-        ("Addresses", &addresses::text(&addresses)),
+        ("Addresses", &addresses::text(addresses)),
         (
             "Failures",
             &format!("{} in the last 10 minutes", summary.recent_failures),
@@ -498,9 +524,7 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
         ("Asks for", &waiting.map_or("", |one| &one.request)),
         ("Waiting", &waiting.map_or("", |one| &one.cause)),
         ("Remedy", &advice::remedy(service).unwrap_or_default()),
-    ])?;
-    task::table(tasks).section("Tasks", BRIEF, cluster.format)?;
-    endings::table(&ended_tasks).section("Ended tasks", BRIEF, cluster.format)
+    ])
 }
 
 fn mark_out_of_contact(snapshot: &mut Snapshot) {

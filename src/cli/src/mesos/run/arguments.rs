@@ -121,6 +121,7 @@ impl Arguments {
     ) -> Result<Definition, Failure> {
         self.check_separator(words)?;
         let mut builder = match service {
+            Some(job) if self.runs_own_command(job) => Builder::run_of(job, self.name.as_deref()),
             // The image's own command would start a second server, beside the replicas.
             Some(_) if self.command_length() == 0 => {
                 return Err(Failure::new("--from needs a COMMAND after --"));
@@ -154,6 +155,11 @@ impl Arguments {
             (None, true) => Err(Failure::new("With --no-args, COMMAND must name a program")),
             _ => Ok(()),
         }
+    }
+
+    /// Whether it asks for one more run of the job of `--from`.
+    pub fn runs_own_command(&self, service: &Definition) -> bool {
+        service.is_job() && self.command_length() == 0
     }
 
     fn command_length(&self) -> usize {

@@ -122,6 +122,10 @@ impl host::Host for Host {
         task
     }
 
+    fn wall_time(&self) -> i64 {
+        time::now() as i64
+    }
+
     fn unique_id(&self) -> String {
         uuid::Uuid::new_v4().to_string()
     }

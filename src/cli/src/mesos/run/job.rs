@@ -10,6 +10,7 @@ use service_core::{Definition, volume_claims};
 use tokio::time::{Instant, timeout};
 
 use super::host::Host;
+use super::lists;
 use super::reporting::streams::Streams;
 use super::reporting::{input, messages};
 use super::signals::Signals;
@@ -19,6 +20,7 @@ use crate::mesos::cluster::Cluster;
 use crate::mesos::output::{escaped, note};
 use crate::mesos::{Failure, Kind};
 use service_core::definition::uris;
+use service_core::job::live_run;
 use service_core::lists::Framework;
 use service_core::scheduler::{Goal, Input, Phase, Report, Start};
 use service_core::template::Template;
@@ -74,8 +76,7 @@ pub async fn run(
 
     let mut signals = Signals::new()?;
     let has_warned = input::warn_if_present();
-    // No service can have this name.
-    let name = format!("run:{}", definition.name);
+    let name = framework_name(definition);
     let framework = framework_info(&runner.host.cluster(), definition, name, FAILOVER_TIMEOUT)?;
     let template = Template::new(&Definition {
         start_timeout: (definition.start_timeout).map(|all| all.saturating_sub(started.elapsed())),
@@ -135,6 +136,27 @@ pub async fn run(
     result
 }
 
+/// No service can have this name.
+fn framework_name(definition: &Definition) -> String {
+    format!("run:{}", definition.name)
+}
+
+/// Fails if a run of the recurring `job` may be live. `definition` is that of the run by hand.
+pub async fn refuse_overlap(
+    cluster: &mut Cluster,
+    job: &Definition,
+    definition: &Definition,
+) -> Result<(), Failure> {
+    let (name, manual_name) = (&job.name, framework_name(definition));
+    let lists = lists::read(cluster, &[name, &manual_name]).await?;
+    match live_run(&lists, name, &manual_name) {
+        Some(cause) => Err(Failure::new(escaped(&format!(
+            "Job {name} cannot run now, because {cause}. See 'mesos service show {name}'"
+        )))),
+        None => Ok(()),
+    }
+}
+
 async fn await_volumes(
     runner: &Runner<Host>,
     definition: &Definition,
@@ -144,7 +166,9 @@ async fn await_volumes(
     let lists = runner.lists(service.map(|one| &one.name)).await?;
     let is_own = |framework: &Framework| service.is_some_and(|one| one.name == framework.name);
     let (own, others): (Vec<_>, Vec<_>) = lists.frameworks.iter().partition(|one| is_own(one));
-    let running = own.into_iter().filter(|one| !one.is_stopped());
+    // A job holds its volumes only during a run.
+    let is_idle_job = |framework: &Framework| framework.job().is_some() && framework.is_empty();
+    let running = (own.into_iter()).filter(|one| !one.is_stopped() && !is_idle_job(one));
     if let Some(service) = service
         && volume_claims::check_conflict(definition, None, running).is_err()
     {

@@ -66,6 +66,32 @@ fn the_hash_covers_what_the_version_leaves_out_and_not_the_spelling() {
 }
 
 #[test]
+fn each_key_of_a_job_changes_its_hash_and_no_spelling_does() {
+    let job = |keys: &str| format!("[dump]\nuser = 'nobody'\ncommand = ['work']\n{keys}");
+    let mut seen = std::collections::BTreeSet::new();
+    for (keys, is_new) in [
+        ("", true),
+        ("schedule = '30 2 * * *'", true),
+        ("schedule = ' 30  2 * * *'\ntime-zone = 'utc'", false),
+        ("schedule = '30 2 * * *'\ntime-zone = 'Asia/Tokyo'", true),
+        ("schedule = '30 2 * * *'\ntime-limit = '1h'", true),
+        ("schedule = '30 2 * * *'\nstart-timeout = '1h'", true),
+        ("schedule = '30 2 * * *'\nreplicas = 0", true),
+    ] {
+        assert_eq!(seen.insert(only(&job(keys)).hash()), is_new, "{keys}");
+    }
+    for key in [
+        "replicas = 2",
+        "replicas = 'each'",
+        "surge = 1",
+        "unique = 'hostname'",
+    ] {
+        let text = mistake(&job(&format!("schedule = '@daily'\n{key}")));
+        assert!(text.contains(key.split(' ').next().unwrap()), "{text}");
+    }
+}
+
+#[test]
 fn a_mistake_has_its_line_and_cause_but_no_value_of_a_variable() {
     for (line, expected) in [
         ("replica = 2", "line 4: unknown key 'replica'"),

@@ -81,7 +81,8 @@ impl World {
     pub fn check_authority(&mut self, witness: &Witness) {
         self.check_lease(witness.machine);
         let name = &*witness.definition.name;
-        if witness.machine != TERMINAL && !self.facts[name].permitted.contains(&witness.hash) {
+        let is_service = witness.machine != TERMINAL && !witness.definition.is_job();
+        if is_service && !self.facts[name].permitted.contains(&witness.hash) {
             self.fail(format!("{name} runs a definition that nobody has applied"));
         }
     }

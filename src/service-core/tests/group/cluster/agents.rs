@@ -117,6 +117,7 @@ impl World {
 
     fn mark_unreachable(&mut self, agent: usize) {
         self.log(format_args!("node{agent} is unreachable"));
+        self.job.has_lost_agent = true;
         let before = std::mem::replace(&mut self.agents[agent].standing, Standing::Unreachable);
         if before == Standing::Recovering {
             return;

@@ -36,6 +36,9 @@ impl World {
             replica.ends_at = is_broken.then(|| self.within(LONGEST_BROKEN_LIFE));
             replica.stays_sick = replica.program() == HOPELESS;
             self.check_launch(&replica, definition);
+            if definition.is_job() {
+                self.check_run(&mut replica);
+            }
 
             // The registry of images is always down.
             if source == ImageSource::Registry {

@@ -10,6 +10,7 @@ use proto::mesos::v1::{AgentId, Label, TaskId, TaskInfo, TaskStatus};
 use service_core::scheduler::Input;
 
 use super::{Info, REPLICA_MEMORY};
+use crate::jobs::WORK;
 use crate::world::{Path, World, seconds};
 
 const RETRY_INTERVAL: Duration = seconds(10);
@@ -224,7 +225,9 @@ impl World {
             _ if !replica.is_alive() => return,
             TaskKilling if self.one_in(self.pace) => (TaskKilled, failed_check),
             TaskKilling => return,
-            _ if self.has_exited(replica) && replica.program().is_empty() => (TaskFinished, None),
+            _ if self.has_exited(replica) && ["", WORK].contains(&replica.program()) => {
+                (TaskFinished, None)
+            }
             _ if self.has_exited(replica) => (TaskFailed, None),
             _ if is_connected && is_killed => (TaskKilling, None),
             _ if is_connected && self.is_drained(replica.agent) => {

@@ -13,6 +13,7 @@ use service_core::startup::{Claim, Decision};
 
 use super::{Failure, Host};
 use crate::checks::{Evidence, Witness};
+use crate::jobs::JOB;
 use crate::world::{Path, TERMINAL};
 
 /// What the checks remember about one process. The keys are the names of its services.
@@ -35,7 +36,13 @@ impl Host {
     pub(super) fn check_service_event(&self, name: &str, event: ServiceEvent<'_, Failure>) {
         let mut notes = self.notes.borrow_mut();
         let evidence = notes.evidence.get(name).copied().unwrap_or_default();
+        if name == JOB {
+            self.world().check_job_event(&event);
+        }
         match event {
+            // The other checks are about replicas.
+            ServiceEvent::Decided(..) | ServiceEvent::Claimed(..) | ServiceEvent::Scheduled(..)
+                if name == JOB => {}
             ServiceEvent::Held(hold) => {
                 self.log(format_args!("{name}: {hold}"));
                 self.world().took(match hold {

@@ -12,6 +12,7 @@ use service_core::takeover::Permissions;
 use service_core::template::Template;
 
 use super::{Candidacy, Failure, Host, Job};
+use crate::jobs::JOB;
 use crate::world::{Path, seconds};
 
 pub struct Process {
@@ -70,7 +71,7 @@ async fn run_group(host: Host) {
     }
 
     let has_election = host.world().has_election;
-    if !has_election {
+    if !has_election && !definitions.contains_key(JOB) {
         host.world().note_start_without_election(&definitions);
     }
     let mut group = Group::new(Runner::new(host.clone()), host.clone(), definitions);

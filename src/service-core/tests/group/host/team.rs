@@ -166,7 +166,7 @@ impl Team {
         }
         self.feed(Input::Tick);
         if self.goal == Goal::Each {
-            at_once(self.session.publish_labels()).unwrap().unwrap();
+            at_once(self.session.publish_labels(None)).unwrap().unwrap();
         }
 
         let mut world = self.world();

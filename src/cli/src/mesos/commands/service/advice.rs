@@ -22,7 +22,8 @@ pub const MATCHING_AGENT: &str =
 /// The next step, if the scheduler is away or an update is stuck.
 pub fn remedy(service: &Service) -> Option<String> {
     let runner = service.summary.runner.as_ref();
-    let runner = runner.filter(|_| service.summary.wanted.is_some())?;
+    let is_current = service.summary.wanted.is_some() || service.summary.job.is_some();
+    let runner = runner.filter(|_| is_current)?;
     let (log, rollback) = (runner.log(), runner.rollback());
     match (runner.subscribed, service.summary.update) {
         (false, _) if runner.from_files => Some(format!(

@@ -40,6 +40,8 @@ enum Readiness {
     Stopped,
     /// It should have a replica on each machine, and no agent matches.
     NoAgent,
+    /// A job whose scheduler has this definition.
+    Scheduled,
     Waiting(String),
     Failed(String),
 }
@@ -197,7 +199,7 @@ impl Diff {
                         return Err(Failure::new(format!("{name}: {why}")));
                     }
                     Readiness::Waiting(why) => lines.push(format!("{name}: {why}")),
-                    Readiness::Stopped => {}
+                    Readiness::Stopped | Readiness::Scheduled => {}
                     // An agent may be restarting.
                     Readiness::NoAgent => {
                         let line = format!("{name}: no {}", advice::MATCHING_AGENT);
@@ -249,6 +251,9 @@ impl Diff {
         };
         if definition.is_stopped() {
             return stopped(framework, lists, removed);
+        }
+        if definition.is_job() {
+            return Readiness::Scheduled;
         }
         let labels = framework.labels.iter().map(|one| (&*one.key, &*one.value));
         let runner = Runner::read(labels, &framework.hostname, framework.connected);

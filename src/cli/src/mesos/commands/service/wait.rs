@@ -189,6 +189,16 @@ pub async fn wait(
         };
 
         let found = find(time, &state, typed, framework);
+        if found
+            .as_ref()
+            .is_ok_and(|(one, _)| one.summary.job.is_some())
+        {
+            return Err(Failure::new(format!(
+                "{} is a recurring job, which has no replicas to wait for. \
+                 To wait for a reload, use 'mesos service diff --wait'",
+                escaped(typed)
+            )));
+        }
         let reading = found.as_ref().ok().map(|(_, reading)| reading.clone());
         let line = match (
             judge.judge(started.elapsed(), reading.unwrap_or_default()),
@@ -272,7 +282,7 @@ fn find(
         ..state.observation()
     };
     let mut services = outcomes::services(&now);
-    services.retain(|service| !service.declared_job);
+    services.retain(|service| !service.declared_job || service.job.is_some());
     if let Some(typed) = framework {
         let framework = Prefix::Refuse.find(&state.frameworks, typed)?;
         services.retain(|service| service.framework_id == framework.id);

@@ -1,5 +1,6 @@
 //! Words the events of the runner.
 
+use outcomes::job::{Job, shown};
 use service_core::Definition;
 use service_core::runner::{Deposition, GroupEvent, Reloaded, ServiceEvent};
 
@@ -61,12 +62,22 @@ pub fn of_service(log: &Log, event: ServiceEvent<'_, RunFailure>) {
             "Warning: the master did not record how many replicas are wanted or why one waits, \
              so other tools may show old facts: {failure}"
         )),
+        JobChanged(before, after) => announce_changes(log, before, after),
+        CannotPublishJob(failure) => log.note(&format!(
+            "Warning: the master did not record the job's state, \
+             so other tools show an old one: {failure}"
+        )),
         Storing { .. } | Decided(..) | Claimed(..) | Displaced => {}
         ListedAgents | Scheduled(..) | AsksForLeftovers => {}
     }
 }
 
 fn announce(log: &Log, definition: &Definition, inherited: Option<usize>) {
+    if let Some(calendar) = definition.calendar() {
+        let verb = inherited.map_or("Starting", |_| "Taking over");
+        let (name, schedule, zone) = (&definition.name, &calendar.schedule, calendar.zone_name());
+        return log.line(&format!("{verb} job {name}: {} ({zone})", schedule.text));
+    }
     let (verb, replicas) = match inherited {
         Some(count) => ("Taking over", counted(count, "replica")),
         None => ("Starting", definition.replicas().in_words()),
@@ -77,6 +88,22 @@ fn announce(log: &Log, definition: &Definition, inherited: Option<usize>) {
     let keeps_image = definition.has_latest_image() && !definition.pull && !definition.no_pull;
     if inherited.is_some_and(|count| count > 0) && keeps_image {
         log.line("New replicas use the agents' stored image. For a new build, use a new tag");
+    }
+}
+
+fn announce_changes(log: &Log, before: &Job, after: &Job) {
+    if let Some(last) = after.last.as_ref().filter(|_| after.last != before.last) {
+        log.line(&format!("Result: {last}"));
+    }
+    if let Some(missed) = (after.missed.as_ref()).filter(|_| after.missed != before.missed) {
+        log.line(&format!("Warning: {missed}"));
+    }
+    if let Some(run) = (after.current.as_ref()).filter(|_| after.current != before.current) {
+        log.line(&format!("Following {run}"));
+    }
+    if (after.next, after.paused) != (before.next, before.paused) {
+        let next = after.next.map(|slot| format!("Next run: {}", shown(slot)));
+        log.line(next.as_deref().unwrap_or("The job is paused"));
     }
 }
 

@@ -84,6 +84,7 @@ pub fn show(log: &Log, report: Report, template: &Template, healthy: usize, want
         "running"
     };
     let prefix = match report {
+        _ if template.definition.is_job() => String::new(),
         // At a takeover, the health of the replicas is not known yet.
         Report::UpdateStarted(_) => String::new(),
         _ => format!("{healthy}/{wanted} {state}  "),
