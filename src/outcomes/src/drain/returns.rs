@@ -13,7 +13,7 @@
 //! * A scheduler relaunches a replica that declares its count or has a volume. If the service was
 //!   deleted while it had no live replica, the command waits in vain in the same way.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use proto::mesos::task_status::Reason;
 use proto::mesos::v1::master::response::GetState;
@@ -31,6 +31,8 @@ pub(super) struct Awaited {
     replicas: usize,
     /// When the first of them was stopped.
     since: f64,
+    /// The host names of their agents.
+    hosts: BTreeSet<String>,
 }
 
 pub(super) fn was_drained(task: &Task<'_>) -> bool {
@@ -115,8 +117,13 @@ impl Guard {
             });
 
             if let Some(since) = stopped.iter().map(|task| task.updated).reduce(f64::min) {
-                let replicas = most_at_once(&stopped);
-                returns.insert(key.clone(), Awaited { replicas, since });
+                let hosts = stopped.iter().map(|task| indexed.index.hostname(task));
+                let awaited = Awaited {
+                    replicas: most_at_once(&stopped),
+                    since,
+                    hosts: hosts.map(str::to_owned).collect(),
+                };
+                returns.insert(key.clone(), awaited);
             }
         }
         self.returns = returns;
@@ -153,13 +160,10 @@ impl Guard {
         group: &Group<'a>,
         awaited: &Awaited,
     ) -> Option<DrainObstacle> {
-        let index = &indexed.index;
-        let selected = self.settings.selected.iter();
-        let hosts: Vec<_> = selected.filter_map(|id| index.agents.get(&**id)).collect();
         // A host may have a second agent, which has taken the host's replica.
-        let is_here = |task: &'a Task<'a>| {
-            self.settings.selected.contains(&*task.agent_id)
-                || group.is_per_host && hosts.iter().any(|one| one.hostname == index.hostname(task))
+        let is_here = |task: &'a Task<'a>| match group.is_per_host {
+            true => awaited.hosts.contains(indexed.index.hostname(task)),
+            false => self.settings.selected.contains(&*task.agent_id),
         };
         let mut here = Group {
             tasks: group.tasks.clone(),
@@ -169,7 +173,7 @@ impl Guard {
 
         let needed = match group.wanted {
             // Its count rises only when its scheduler has noticed the agents.
-            Some(_) if group.is_per_host => awaited.replicas,
+            Some(_) if group.is_per_host => awaited.hosts.len(),
             // Whether the replicas elsewhere work is no concern of these agents.
             Some(wanted) => {
                 let elsewhere = group.live().filter(|task| !is_here(task)).count();

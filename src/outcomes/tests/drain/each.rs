@@ -102,3 +102,20 @@ fn a_failed_update_holds_up_a_drain_and_a_stalled_one_does_not() {
     versions.unwrap().has_failed = false;
     site.drain("a");
 }
+
+#[test]
+fn an_undrain_of_several_machines_waits_for_each_whenever_it_was_drained() {
+    let mut site = Site::per_host("log@a log@c");
+    site.drain_without_guard("a");
+    site.launch("log@b");
+    site.drain_without_guard("b");
+    site.select("abc");
+    let state = site.hardware.state(&site.reading.now);
+    site.guard.expect_returns(&site.reading, &state);
+    site.reading.draining.clear();
+
+    site.launch("log@a");
+    assert!(site.lacks_after(10.0).contains("1 of 2 replicas"));
+    site.launch("log@b");
+    assert!(!site.lacks_after(10.0).contains("service log"));
+}
