@@ -1,12 +1,15 @@
 """`replicas = "each"` keeps one replica on each machine, and absent machines hold nothing up."""
 # ruff: noqa: F811
 
+import json
+
 import pytest
 
-from harness import http
+from harness import http, messages
 from harness.cluster import Cluster
 from harness.long import long
 from harness.procedures import blocks
+from harness.sim_agent import SimAgent
 from harness.waiting import eventually
 from suites.tools.support.patching import patch_round, start_machines
 from suites.tools.support.run_site import site  # noqa: F401
@@ -42,6 +45,30 @@ def await_listed(site, **fields):
 
 def hosts(site, count):
     return sorted(site.settle("monitor", count).values())
+
+
+def test_machines_with_gpus_or_in_other_regions_get_one_replica_for_each_host_name(site, target):
+    def domain(region):
+        return {"fault_domain": {"region": {"name": region}, "zone": {"name": "a"}}}
+
+    def join(hostname, region="home", **more):
+        address, kind = site.master.address, domain(region)
+        agent = SimAgent(address, hostname=hostname, domain=kind, task_reply="TASK_RUNNING", **more)
+        site.stack.callback(agent.close)
+        agent.register()
+        site.hostnames[agent.slave_id] = hostname
+
+    site.start(target, agents=0, domain=json.dumps(domain("home")))
+    join("twin")
+    join("twin")
+    join("gpu", reserved=[messages.scalar("gpus", 1.0)])
+    site.run("--name monitor --replicas each -- true")
+    await_listed(site, wanted=2, healthy=2)
+
+    join("far", region="away")
+    await_listed(site, wanted=3, healthy=3)
+    placed = [site.hostnames[task["slave_id"]] for task in site.tasks("monitor")]
+    assert sorted(placed) == ["far", "gpu", "twin"]
 
 
 @long

@@ -130,6 +130,25 @@ impl Placement {
         launches.into_values().collect()
     }
 
+    /// Launches one task on each of the first `count` offers, which fit and are from different
+    /// hosts. With nothing to choose, thousands of offers need no comparison.
+    pub fn place_on_each(
+        &mut self,
+        template: &Template,
+        offers: &mut Vec<Offer>,
+        count: usize,
+    ) -> Vec<Launch> {
+        let launches = offers.drain(..count).filter_map(|mut offer| {
+            Some(Launch {
+                tasks: vec![self.take_task(template, &mut offer)?],
+                offer: offer.id,
+                hostname: offer.hostname,
+                bytes: 0,
+            })
+        });
+        launches.collect()
+    }
+
     fn best(&self, now: Duration, offers: &[&mut Offer], demand: &Demand) -> Option<usize> {
         (0..offers.len()).min_by_key(|index| {
             let offer = &offers[*index];

@@ -58,10 +58,11 @@ impl Scheduler {
             // The other vacant hosts are no better place for these replicas.
             demand.missing = demand.missing.min(fitting.len());
         }
-        for launch in self
-            .placement
-            .place(self.now, &template, &mut fitting, demand)
-        {
+        let launches = match self.is_per_host() {
+            true => (self.placement).place_on_each(&template, &mut fitting, demand.missing),
+            false => (self.placement).place(self.now, &template, &mut fitting, demand),
+        };
+        for launch in launches {
             self.launch(launch);
         }
         // A launch may have taken the site of another offer.

@@ -466,7 +466,7 @@ async fn show(cluster: &Cluster, typed: &str, framework: Option<&str>) -> Result
         .iter()
         .filter(|task| task.framework_id == summary.framework_id && task.service == summary.name)
         .partition(|task| task.is_current());
-    let ended_tasks = endings::of_service(cluster, summary, &snapshot, (&tasks, &ended)).await?;
+    let ended_tasks = endings::of_service(cluster, summary, &snapshot, &tasks, &ended).await?;
     let uncounted = ended_tasks.iter().filter(|one| one.is_uncounted_failure());
     service.summary.recent_failures += uncounted.count();
     let (service, summary) = (&service, &service.summary);

@@ -80,14 +80,14 @@ fn endings(tasks: Vec<Task>, explained: &[Task], are_forgotten: bool) -> Vec<End
     endings.collect()
 }
 
-/// The latest is first. `listed` are all tasks of the service that the leader knows.
+/// The latest is first. `current` and `ended` are the service's tasks that the leader knows.
 pub async fn of_service(
     cluster: &Cluster,
     service: &outcomes::Service,
     snapshot: &Snapshot,
-    listed: (&[&Task], &[&Task]),
+    current: &[&Task],
+    ended: &[&Task],
 ) -> Result<Vec<Ending>, Failure> {
-    let (current, ended) = listed;
     let mut explained = Vec::new();
     if !ended.is_empty() {
         let scope = Scope {
@@ -103,7 +103,7 @@ pub async fn of_service(
 
     let known = ended.iter().rev().copied().cloned().collect();
     let mut all = endings(known, &explained, false);
-    if may_have_forgotten(cluster, service).await? {
+    if may_have_forgotten(cluster, service).await {
         let listed = [current, ended].concat();
         all.extend(on_agents(cluster, service, snapshot, &listed).await?);
     }
@@ -112,14 +112,14 @@ pub async fn of_service(
     Ok(all)
 }
 
-async fn may_have_forgotten(
-    cluster: &Cluster,
-    service: &outcomes::Service,
-) -> Result<bool, Failure> {
-    let leader = cluster.master.leader().await?;
+async fn may_have_forgotten(cluster: &Cluster, service: &outcomes::Service) -> bool {
+    // Some sites close `/state`. Without a failover, the search asks hardly any agent.
+    let Ok(leader) = cluster.master.leader().await else {
+        return true;
+    };
     // A framework's ID begins with that of the master which first registered it.
-    Ok(!service.framework_id.starts_with(&leader.id)
-        && time::now() - leader.elected_time < SEARCH_SECONDS)
+    !service.framework_id.starts_with(&leader.id)
+        && time::now() - leader.elected_time < SEARCH_SECONDS
 }
 
 async fn on_agents(
