@@ -119,7 +119,7 @@ def test_a_drained_machine_holds_up_no_update_and_no_drain_and_gets_the_new_vers
     # The step before a rollback restarts nothing.
     deploy(site, 'unique = "hostname"\nenv = { RELEASE = "2" }', replicas="3")
     await_listed(site, state="healthy", wanted=3, per_host=False)
-    assert site.healthy("monitor") == new and len(site.tasks("monitor")) == 6
+    assert site.healthy("monitor") == new and len(site.tasks("monitor")) == 3 + 2 + 2
 
 
 @long

@@ -152,3 +152,7 @@ def test_a_check_uses_its_port_and_follows_a_redirect_unless_it_accepts_it(team,
     eventually(is_decided, SECONDS, interval=0.5)
     addresses = team.mesos.json("service show web")["addresses"]
     assert [(len(one["ports"]), 23450 in one["ports"]) for one in addresses] == [(3, True)] * accepts
+    for one in addresses:
+        (task,) = team.frameworks()[0]["tasks"]
+        order = next(label["value"] for label in task["labels"] if label["key"] == "mesos.run-ports")
+        assert one["port"] == int(order.split(",")[0])

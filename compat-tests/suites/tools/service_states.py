@@ -62,6 +62,7 @@ def test_only_healthy_replicas_have_an_address_and_count_as_ready(
         "task_id": "web-31100",
         "hostname": "near",
         "ip": "127.0.0.1",
+        "port": 31100,
         "ports": [31100, 31101, 31105],
     }
     assert (shown["healthy"], shown["recovering_agents"], len(shown["tasks"])) == (17, 0, 21)
