@@ -51,7 +51,7 @@ def test_each_cause_reaches_every_tool_until_the_scheduler_stops(team, window):
     pinned = {"on": [host], "role": "db", "volume": ["rows:data"]}
     cases = {
         "large": ({"mem": 9999}, "mem:9999", "The last one lacked mem"),
-        "lost": ({"on": ["nowhere"]}, "on nowhere", "no agent that matches 'on'"),
+        "lost": ({"on": ["nowhere"]}, "on nowhere", "the master lists no agent that matches 'on'"),
         "port": ({"port": 80}, "port 80", "lacked port 80, which is in use"),
         "db": (pinned, "volume 'rows'", "is missing"),
     }

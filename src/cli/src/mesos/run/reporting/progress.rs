@@ -126,8 +126,9 @@ impl Progress {
                 self.reporter = JoinSet::from_iter([reporting]);
 
                 let (sender, wait) = (self.begin_wait(), self.wait.subscribe());
+                let (cluster, template) = (cluster.clone(), template.clone());
                 self.reporter
-                    .spawn(cause::follow_offers(sender, template.clone(), wait));
+                    .spawn(cause::follow_offers(sender, cluster, template, wait));
             }
         }
     }

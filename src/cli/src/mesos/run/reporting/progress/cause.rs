@@ -3,20 +3,25 @@
 //! The master passes every change of a label to the agents. These texts therefore name neither the
 //! agent nor the amounts of an offer, which change all the time on a busy cluster.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use outcomes::brief;
-use outcomes::fit::owner_of;
+use outcomes::fit::{self, Constraint, owner_of};
 use outcomes::runner::Waiting;
 use proto::offered::take_scalars;
 use service_core::capacity::SCALARS;
+use service_core::definition::Definition;
 use service_core::scheduler::{SmallOffer, Wait};
 use service_core::template::Template;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::QUIET_PERIOD;
+use crate::mesos::cluster::Cluster;
+use crate::mesos::model::{Agent, AgentState};
+use crate::mesos::run::refresh_leader;
 
 /// Between two looks at a lasting wait.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(30);
@@ -43,23 +48,61 @@ pub fn send(sender: &Sender, template: &Template, cause: &str) {
 
 pub async fn follow_offers(
     sender: Sender,
+    mut cluster: Cluster,
     template: Arc<Template>,
     wait: watch::Receiver<Option<Wait>>,
 ) {
     for interval in intervals() {
         sleep(interval).await;
-        let cause = match &*wait.borrow() {
-            Some(Wait::Offer(Some(small))) => shortage(&template, small),
-            _ if !template.definition.unique.is_empty() => NO_FREE_SITE.to_owned(),
-            _ if !template.definition.on.is_empty() => {
-                "no agent that matches 'on' has made an offer. Compare it with 'mesos agent show'. \
-                 If one matches, it may be full or inactive: see 'mesos explain offers'"
-                    .to_owned()
-            }
-            _ => "no offer has arrived".to_owned(),
+        let of_offer = match &*wait.borrow() {
+            Some(Wait::Offer(Some(small))) => Some(shortage(&template, small)),
+            _ => None,
+        };
+        let cause = match of_offer {
+            Some(cause) => cause,
+            None => without_offer(&mut cluster, &template.definition).await,
         };
         send(&sender, &template, &cause);
     }
+}
+
+async fn without_offer(cluster: &mut Cluster, definition: &Definition) -> String {
+    let mut cause = "no offer has arrived";
+    if !definition.on.is_empty() {
+        refresh_leader(cluster).await;
+        // A failure can quote this process's settings.
+        let Ok(agents) = cluster.master.brief_agents().await else {
+            return "no agent that matches 'on' has made an offer, \
+                and the scheduler cannot list the agents"
+                .to_owned();
+        };
+        if let Some(cause) = absence(&definition.on, &agents) {
+            return cause;
+        }
+        cause = "an active agent matches 'on', but the master has not offered it: \
+            see 'mesos explain offers'";
+    }
+    if !definition.unique.is_empty() {
+        cause = NO_FREE_SITE;
+    }
+    cause.to_owned()
+}
+
+/// `None` if an active agent matches.
+fn absence(on: &[Constraint], agents: &[Agent]) -> Option<String> {
+    let matches = |agent: &&Agent| fit::allow_listed(on, &agent.hostname, &agent.attributes);
+    let matching = agents.iter().filter(matches);
+    let states: BTreeSet<_> = matching.map(|agent| agent.state.as_str()).collect();
+    if states.contains(AgentState::Active.as_str()) {
+        return None;
+    }
+
+    Some(match Vec::from_iter(states).join(" or ").as_str() {
+        "" => {
+            "the master lists no agent that matches 'on'. Compare it with 'mesos agent list'".into()
+        }
+        states => format!("each agent that matches 'on' is {states}"),
+    })
 }
 
 fn shortage(template: &Template, small: &SmallOffer) -> String {
