@@ -67,7 +67,7 @@ def test_all_tools_show_missing_replicas_and_no_jobs(
 
     window.open(f"http://{master.address}/#/services")
     shown = [("mail", "0 of 1"), ("web", "2 of 6"), ("queue", "1 of 2"), ("store", "2 of 2")]
-    expect(lambda: rows(window, "services", [0, 2]), shown)
+    expect(lambda: rows(window, "services", [0, 3]), shown)
 
     eventually(lambda: named(master, "services_unhealthy"), 120, interval=2)
     assert named(master, "services_unhealthy") == ["mail", "queue", "web"]
@@ -83,7 +83,7 @@ def test_all_tools_show_missing_replicas_and_no_jobs(
     assert table[3:] == [["running", "2/2"], ["unhealthy", "2/6"]]
 
     window.click("Mesos")
-    expect(lambda: rows(window, "trouble", [0, 2]), shown[:3])
+    expect(lambda: rows(window, "trouble", [0, 3]), shown[:3])
     window.picture("missing-replicas")
     window.click("mail")
     window.see("Service mail\nWarning: ", 60)

@@ -72,7 +72,7 @@ def test_only_healthy_replicas_have_an_address_and_count_as_ready(
 
     window.open(f"http://{master.address}/#/services")
     states = "17 running, 1 unhealthy, 1 unknown, 1 starting, 1 killing"
-    expect(lambda: rows(window, "services", [2, 3]), [("17 of 20", states)])
+    expect(lambda: rows(window, "services", [3, 4]), [("17 of 20", states)])
     window.click("web")
     window.see(f"Addresses\n{addresses}\n")
 

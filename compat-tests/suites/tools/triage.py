@@ -96,13 +96,13 @@ def test_services_show_their_states_and_are_filtered_in_the_address(own_master, 
     window.open(f"http://{master.address}/#/services")
 
     def listed():
-        return rows(window, "services", [0, 1, 3])
+        return rows(window, "services", [0, 1, 4])
 
     web, odd, etl = ("web", "shop", "2 running, 1 unhealthy"), (ODD, "shop", "1 running"), ("etl", "batch", "1 running")
     expect(listed, [web, odd, etl])
     assert window.run("return document.querySelector('.bar').ariaLabel") == web[2]
     choose(window, "ended", "all")
-    expect(listed, [("web-4", "batch", "1 failed"), web, odd, etl])
+    expect(listed, [web, odd, etl, ("web-4", "batch", "1 failed")])
     choose(window, "framework", shop.framework_id)
     expect(listed, [web, odd])
     window.type("node1", into="agent")
@@ -161,7 +161,7 @@ def test_the_front_page_leads_to_an_unhealthy_task_and_its_cleared_finding_stays
     for when in 1_700_000_000, time.time():
         agent.status(shop.framework_id, "web-1", "TASK_RUNNING", healthy=False, timestamp=when)
     window.open(f"http://{master.address}/")
-    expect(lambda: rows(window, "trouble", [0, 3]), [("web-1", "1 unhealthy")])
+    expect(lambda: rows(window, "trouble", [0, 4]), [("web-1", "1 unhealthy")])
     window.see("0 of 1 replicas are healthy", 60)
     window.click("web-1")
     for text in ODD, "http on port 8080, path /ready", "Unhealthy since\n2023-11-1":
@@ -189,7 +189,7 @@ def test_a_service_shows_that_its_scheduler_and_an_agent_are_gone(own_master, ag
     eventually(lambda: not http.get_json(master.address, "/frameworks")["frameworks"][0]["connected"], 60)
     for page, table in ("", "trouble"), ("services", "services"):
         window.open(f"http://{master.address}/#/{page}")
-        expect(lambda table=table: rows(window, table, [0, 3]), [("web", "1 running, 1 unknown, scheduler disconnected")])
+        expect(lambda table=table: rows(window, table, [0, 4]), [("web", "1 running, 1 unknown, scheduler disconnected")])
     window.click("no contact", 60)
     window.see("Service web\n")
 
@@ -206,7 +206,7 @@ def test_a_large_cluster_is_drawn_before_its_stream_and_then_follows_it(own_mast
     window.see("10000 running", 120)
     window.see("live", 120)
     nodes[0].status(shop.framework_id, "web-0-0", "TASK_FAILED")
-    expect(lambda: rows(window, "services", [3]), [("9999 running, 1 failed",)])
+    expect(lambda: rows(window, "services", [4]), [("9999 running, 1 failed",)])
     assert window.run("return performance.getEntriesByType('resource').filter(r => r.name.endsWith('/frameworks')).length") == 1
 
 

@@ -56,7 +56,7 @@ def count(window, selector):
 def test_the_front_page_starts_with_a_crash_loop_and_maps_tasks_by_size_and_service(shop, window, width):
     window.resize(width, 800)
     window.open(f"http://{shop}/")
-    expect(lambda: rows(window, "trouble", [0, 3]), [("checkout", "3 failed"), ("search", "2 running, 1 unhealthy")])
+    expect(lambda: rows(window, "trouble", [0, 4]), [("checkout", "3 failed"), ("search", "2 running, 1 unhealthy")])
     expect(lambda: window.run(BLOCKS, "node3.localhost"), {"web": "12.5%", "postgres": "50%"})
     window.see("Masters that may still fail", 60)
     window.picture(f"front-{width}")
@@ -117,7 +117,7 @@ def test_failures_that_are_old_or_followed_by_a_success_are_no_trouble(own_maste
     populate(agents(of=master, register=False, slave_id="S1"), tasks)
     eventually(lambda: http.get_json(master.address, "/tasks")["tasks"], 60)
     window.open(f"http://{master.address}/")
-    expect(lambda: rows(window, "trouble", [0, 3]), [("down", "3 failed")])
+    expect(lambda: rows(window, "trouble", [0, 4]), [("down", "3 failed")])
 
     # The live task comes first, although the job finished later.
     folded = [("failed, and 2 earlier failures",)] * 4

@@ -2,6 +2,7 @@
 # ruff: noqa: F811
 
 import json
+import re
 import time
 
 import pytest
@@ -9,6 +10,7 @@ import pytest
 from harness import http, messages
 from harness.batch import Batch
 from harness.browser import chromium, window  # noqa: F401
+from harness.cli import Mesos
 from harness.cluster import Cluster
 from harness.election import path, zookeeper  # noqa: F401
 from harness.operator import Operator
@@ -71,7 +73,7 @@ def call(master, kind, agent):
 
 def services(window):
     """The name, ready count and states of each service."""
-    return rows(window, "services", [0, 2, 3])
+    return rows(window, "services", [0, 3, 4])
 
 
 def mode(window):
@@ -135,7 +137,7 @@ def test_a_service_on_an_awaited_agent_is_not_tagged_as_unhealthy(
     declaring(schedulers, master, web=2)
     window.open(f"http://{master.address}/")
     window.see("not counting agents that have yet to reregister", 120)
-    [(ready, tags)] = rows(window, "trouble", [2, 4])
+    [(ready, tags)] = rows(window, "trouble", [3, 5])
     assert ready == "unknown" and "unhealthy" not in tags
 
 
@@ -263,10 +265,14 @@ def with_and_without_proxy(test):
 REFRESH = "import('./app/sources.js').then(({ outdate }) => outdate())"
 
 
+def open_file(window):
+    return window.run(f"{REFRESH}; return document.querySelector('#log pre')?.textContent")
+
+
 @with_and_without_proxy
 def test_a_log_is_followed_by_characters_and_downloaded_by_its_name(sandbox, window, tmp_path):
     def shown():
-        return window.run(f"{REFRESH}; return document.querySelector('#log pre')?.textContent")
+        return open_file(window)
 
     name = "it's größe (1).txt"
     # The page starts inside a character. A damaged byte must not confuse it either.
@@ -275,7 +281,7 @@ def test_a_log_is_followed_by_characters_and_downloaded_by_its_name(sandbox, win
     rest = "本語のログ🙂é".encode()
     window.run(REFRESH)
     window.click(name)
-    start = "日" * 16666
+    start = "…" + "日" * 16666
     expect(shown, start)
 
     written = 0
@@ -288,6 +294,96 @@ def test_a_log_is_followed_by_characters_and_downloaded_by_its_name(sandbox, win
     window.save_downloads(tmp_path / "saved")
     window.click("Download")
     expect(lambda: [file.name for file in tmp_path.glob("saved/*")], [name])
+
+
+through_the_proxy = pytest.mark.parametrize("sandbox", ["true"], ids=["proxy"], indirect=True)
+
+
+@through_the_proxy
+@pytest.mark.needs("mesos-agent", *Cluster.HELPERS)
+def test_an_open_file_shows_its_present_content_however_it_changes(sandbox, window):
+    file = sandbox / "status"
+    file.write_text("step 1\n")
+    window.run(REFRESH)
+    window.click("status")
+    expect(lambda: open_file(window), "step 1\n")
+
+    def write(text, at):
+        with file.open("r+") as opened:
+            opened.seek(at)
+            opened.write(text)
+
+    rows = "".join(f"row {number:05}\n" for number in range(12_000))
+    write(rows, at=7)
+    expect(lambda: open_file(window), f"step 1\n{rows}")
+    assert "rewritten" not in window.text()
+
+    # Neither the size nor the end changes. The page starts again, at a whole line.
+    write("STEP", at=0)
+    expect(lambda: open_file(window), rows[-49_990:])
+    window.see("Showing only the end")
+    window.see("The file was rewritten")
+
+    for text in "step 2\n", "step 3\n", "the last step\n":
+        file.write_text(text)
+        expect(lambda: open_file(window), text)
+
+
+@through_the_proxy
+@pytest.mark.needs("mesos-agent", *Cluster.HELPERS)
+def test_output_has_no_color_codes_and_says_what_it_leaves_out(sandbox, window):
+    lines = "".join(f"\x1b[1;32mok\x1b[0m {number:05}\n" for number in range(1000))
+    with (sandbox / "stdout").open("a") as stdout:
+        stdout.write(f"{lines}\x1b]0;title\x07<b>bell\x07\n\x1b[3")
+    own = "I0131 12:34:56.123456    77 {}:12] {}\n"
+    with (sandbox / "stderr").open("a") as stderr:
+        stderr.write(own.format("server.cpp", "listening") + own.format("process.cpp", "alike"))
+
+    window.click("Mesos")
+    window.click("writer")
+    window.see("ok 00999\n<b>bell^G\n")
+    window.see("server.cpp:12] listening")
+    stdout = window.run("return document.querySelector('[aria-label=stdout]').textContent")
+    assert re.fullmatch(r"(ok \d{5}\n)+<b>bell\^G\n", stdout)
+    window.see("This is only the end. Open stdout for more.")
+    window.see("lines in the form of Mesos's own log. Open stderr for more.")
+    window.picture("output")
+    window.click("stderr")
+    window.see("process.cpp:12] alike")
+
+
+@with_and_without_proxy
+def test_a_download_that_fails_leaves_the_page_open(sandbox, window, tmp_path):
+    (sandbox / "a-file").write_text("text")
+    window.run(REFRESH)
+    window.click("a-file")
+    expect(lambda: open_file(window), "text")
+    window.save_downloads(tmp_path / "saved")
+
+    (sandbox / "a-file").unlink()
+    (sandbox / "a-file").symlink_to("nowhere")
+    window.click("Download")
+    window.click("sandbox")
+    window.see("stdout")
+    assert window.run("return location.pathname") == "/"
+
+
+@pytest.mark.needs("mesos", "mesos-agent", *Cluster.HELPERS)
+def test_the_folder_of_a_linked_volume_says_where_its_files_are(daemons, window, tmp_path):
+    flags = {"hostname": "localhost", "resources": "cpus:2;mem:512;disk:100", "launcher": "posix"}
+    site = OwnCluster(daemons, master_flags={"agent_proxy": "true"}, **flags)
+    mesos = Mesos(tmp_path, site.master.address)
+    mesos("volume create rows --agent localhost --role shop/db --size 10MB")
+    words = "run --name db --role shop/db --on localhost --volume rows:data -- sh -c"
+    with mesos.running(words, "touch data/first; exec sleep 600"):
+        eventually((site.agent.work_dir / "volumes/roles/shop db/rows/first").exists, 120)
+        window.open(f"http://{site.master.address}/")
+        window.click("Sandbox")
+        window.click("data/")
+        window.see("data is the persistent volume rows. Its files are on localhost, in ")
+        window.see("volumes/roles/shop db/rows below the agent's --work_dir.")
+        window.see("The agent serves no file behind such a link.")
+        assert "inaccessible" not in window.text()
 
 
 def test_the_pages_of_a_task_and_its_service_name_the_volume(

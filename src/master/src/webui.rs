@@ -32,7 +32,7 @@ const APP: BuiltIn = files!("app": "actions.js" "api.js" "cluster.js" "columns.j
     "pages/roles.js" "pages/sandbox.js" "pages/task.js" "relay.html" "sources.js" "stream.js" "table.js" "usage.js" "explain.js"
     "bars.js" "pages/services.js" "selection.js" "service.js"
     "contact.js" "volumes.js" "declared.js" "output.js" "pages/map.js" "pages/search.js" "pages/runbook.js"
-    "measurements.js" "pages/usage.js");
+    "measurements.js" "pages/usage.js" "job.js" "log.js" "pages/jobs.js" "service-state.js");
 const ASSETS: BuiltIn = assets!(
     "README" "agent-lost" "agent-proxy-differs" "agent-refused" "agent-unused"
     "certificate-expiring" "clock-skew" "daemon-down" "disk-full" "empty-password"

@@ -1,6 +1,6 @@
 // Facts that a framework declares in labels. This mirrors declared.rs of the crate `outcomes`.
 import { started } from './format.js'
-import { changedAt, isLive } from './model.js'
+import { changedAt, isLive, portMappings } from './model.js'
 
 const JOB = 'mesos.job'
 const REPLICAS = 'mesos.service.replicas'
@@ -25,6 +25,24 @@ export function frameworkCounts({ labels = [] }) {
     if (service && isCount(value) && !counts.has(service)) counts.set(service, Number(value))
   }
   return counts
+}
+
+const hasLabel = (framework, matches) => Boolean(framework?.labels?.some(matches))
+
+// Whether the framework is a service of `mesos run`.
+export const isOfRunner = (framework) => hasLabel(framework, ({ key }) => key.startsWith('mesos.run.'))
+
+// Whether its count is the number of machines that should have a replica now.
+export const isPerHost = (framework) => hasLabel(framework, ({ key, value }) => key === 'mesos.run-each' && value === 'true')
+
+// The task's $PORT. Its resources do not keep the order of its ports.
+export function mainPort({ labels, resources, container }) {
+  const listed = labels?.find(({ key }) => key === 'mesos.run-ports')?.value?.match(/^\d+/)
+  const mapped = portMappings(container).map((mapping) => mapping.host_port)
+  const ranges = [...String(resources?.ports).matchAll(/(\d+)-(\d+)/g)].map(([, first, last]) => [Number(first), Number(last)])
+  const isHeld = (port) => ranges.some(([first, last]) => first <= port && port <= last)
+  const lowest = ranges.map(([first]) => first).sort((a, b) => a - b)
+  return [Number(listed), ...mapped, ...lowest].find(isHeld)
 }
 
 // Why a replica of `mesos run` waits. This mirrors runner.rs: the labels outlast their scheduler.

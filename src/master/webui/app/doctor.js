@@ -15,6 +15,8 @@ const LABELS = new Map([['dead_agents', 'no contact'], ['service_updates_stuck',
 const doctor = () => want('doctor', () => master('doctor', { since: 0 }), PAUSE)
 export const findings = () => (doctor().error ? [] : doctor().value?.findings ?? [])
 
+export const lacksFindings = () => Boolean(doctor().error)
+
 export const isRestricted = () => Boolean(doctor().value?.history?.restricted)
 
 // The leader's release of Mesos in Rust, if it is known.

@@ -26,8 +26,19 @@ function amounts(resources = []) {
 }
 
 const volumes = (resources = []) => resources.filter(({ disk }) => disk?.persistence)
-  .map(({ disk, scalar }) => (
-    { id: disk.persistence.id, path: disk.volume?.container_path, size: scalar.value }))
+  .map(({ disk, scalar, reservations }) => ({
+    id: disk.persistence.id, path: disk.volume?.container_path, size: scalar.value,
+    role: reservations?.at(-1)?.role, source: disk.source,
+  }))
+
+export const portMappings = (container) => (
+  [...container?.network_infos ?? [], container?.docker].flatMap((owner) => owner?.port_mappings ?? []))
+
+// Of a container, only the port mappings matter here.
+function published(container) {
+  const mappings = portMappings(container)
+  return mappings.length > 0 ? { network_infos: [{ port_mappings: mappings }] } : undefined
+}
 
 const status = ({ state, timestamp, reason, message, source, healthy }) => ({ state, timestamp, reason, message, source, healthy })
 
@@ -36,6 +47,7 @@ const task = (t) => ({
   state: t.state, resources: amounts(t.resources), role: t.resources?.[0]?.allocation_info?.role, user: t.user, labels: t.labels?.labels,
   volumes: volumes(t.resources), // not in /frameworks
   health_check: t.health_check && {}, // only its presence matters here
+  container: published(t.container),
   statuses: (t.statuses ?? []).map(status),
 })
 

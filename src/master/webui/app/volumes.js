@@ -11,6 +11,21 @@ function line({ id, path, size, isOfExecutor }, agent) {
     ` (${megabytes(size)}${place}${owner})`)
 }
 
+// Where the agent keeps the volume's files. This mirrors `volume_path` of the crate `containerizer`.
+function directory({ id, role = '*', source }) {
+  const below = `volumes/roles/${role.replaceAll('/', ' ')}/${id}`
+  const root = (source?.mount ?? source?.path)?.root
+  if (source?.id) return `on the disk ${source.id} of a storage plug-in`
+  const path = source?.mount ? root : [root, below].filter(Boolean).join('/')
+  return path?.startsWith('/') ? `in ${path}` : `in ${path} below the agent's --work_dir`
+}
+
+// For a folder of a sandbox.
+export function volumeNote(volume, agent) {
+  return h('p', {}, h('bdi', {}, volume.path), ' is the persistent volume ', h('bdi', {}, volume.id),
+    '. Its files are on ', agentLink(agent), `, ${directory(volume)}.`)
+}
+
 // Each volume once, or false if there is none.
 export function volumeList(tasks) {
   // Only the operator API says which part of a task's disk is a volume.

@@ -10,6 +10,7 @@ import { chart } from '../usage.js'
 import { everyAgent, life as agentLife } from './agents.js'
 import { life as frameworkLife } from './frameworks.js'
 import { mapExcerpt } from './map.js'
+import { jobsInTrouble } from './jobs.js'
 import { servicesInTrouble } from './services.js'
 
 function charts() {
@@ -35,7 +36,7 @@ export function home() {
   const { tasks, frameworks } = model()
   const ended = now && ['finished', 'killed', 'failed', 'lost'].map((state) => `${now[`master/tasks_${state}`]} ${state}`).join(', ')
   return { title: 'Cluster', body: [
-    h('div', {}, servicesInTrouble()),
+    h('div', {}, servicesInTrouble(), jobsInTrouble()),
     h('div', {}, mapExcerpt()),
     cards(
       section('Now', facts([

@@ -1,26 +1,44 @@
 // A directory of a sandbox, or a file in it as it grows.
 import { downloadAddress, fromAgent } from '../api.js'
-import { registeredAgent } from '../cluster.js'
+import { model, registeredAgent } from '../cluster.js'
 import { agentLink, frameworkLink } from '../columns.js'
 import { h, link, note } from '../dom.js'
 import { bytes, when } from '../format.js'
-import { need, part } from '../sources.js'
+import { followed, logView, PIECE } from '../log.js'
+import { attempt, need, part } from '../sources.js'
 import { table } from '../table.js'
+import { volumeNote } from '../volumes.js'
 
-const TAIL = 50000 // bytes shown at first, and read at a time
-const KEPT = 1000000 // characters on the page, at most
-const REPLACEMENT = '\ufffd'
-const LONGEST_INCOMPLETE = 3 // bytes of a character in UTF-8
-const CUT_CHARACTER = /^(?:\ufffd{1,3}|[\udc00-\udfff])/
+const LEAVES_SANDBOX = / is inaccessible\.$/
 const SANDBOX = /^(.*?\/frameworks\/([^/]+)\/executors\/([^/]+)\/runs\/[^/]+)(.*)$/s
 
-const download = (id, path) => h('a', { href: downloadAddress(registeredAgent(id), path) }, 'Download')
+// If the agent refuses, its answer must not replace this page. Browsers ignore `download` for other hosts.
+const download = (id, path) => (
+  h('a', { href: downloadAddress(registeredAgent(id), path), download: true, target: '_blank' }, 'Download'))
 const base = (path) => path.split('/').findLast(Boolean) ?? '/'
 
 export function sandbox({ agent, path = '/', file }) {
   const atTop = !file && path.match(SANDBOX)?.[4] === ''
+  const draw = () => (file ? [tail(agent, file), h('p', {}, download(agent, file))] : directory(agent, path))
+  const volume = volumeAt(agent, file ?? path)
   return { title: atTop ? 'Sandbox' : base(file ?? path), body: [
-    breadcrumbs(agent, file ?? path), part(() => (file ? [tail(agent, file), h('p', {}, download(agent, file))] : directory(agent, path)))] }
+    breadcrumbs(agent, file ?? path), h('div', {}, volume && volumeNote(volume, agent)), content(draw, volume)] }
+}
+
+function content(draw, volume) {
+  if (!LEAVES_SANDBOX.test(attempt(draw).problem?.message)) return part(draw)
+  const guess = volume ? '' : ', as it does for a persistent volume'
+  return note(`A link leads out of the sandbox here${guess}. The agent serves no file behind such a link.`)
+}
+
+// The persistent volume that has this path, if the reader may know that.
+function volumeAt(agent, path) {
+  const [, , framework, executor, below] = path.match(SANDBOX) ?? []
+  const tasks = (below && attempt(model).made?.tasks) || []
+  const own = tasks.filter((t) => t.slave_id === agent && t.framework_id === framework && (t.executor_id || t.id) === executor)
+  // A task of a group has a sandbox of its own.
+  const relative = `${below?.replace(/^\/tasks\/[^/]+/, '')}/`
+  return own.flatMap(({ volumes = [] }) => volumes).findLast((volume) => relative.startsWith(`/${volume.path}/`))
 }
 
 // An agent shows nothing above a sandbox, so those steps lead to the pages of the executor, framework and agent.
@@ -35,55 +53,25 @@ function breadcrumbs(agent, path) {
 function directory(id, path) {
   const agent = registeredAgent(id)
   const isDirectory = (entry) => entry.mode.startsWith('d')
-  const open = (e) => link(['agents', id, 'browse'], isDirectory(e) ? `${base(e.path)}/` : base(e.path), isDirectory(e) ? { path: e.path } : { file: e.path })
+  // The agent shows a link as such only if it cannot follow it.
+  const isFile = (entry) => entry.mode.startsWith('-')
+  const open = (e) => [
+    link(['agents', id, 'browse'], isDirectory(e) ? `${base(e.path)}/` : base(e.path), isDirectory(e) ? { path: e.path } : { file: e.path }),
+    e.mode.startsWith('l') && h('span', { class: 'quiet' }, volumeAt(id, e.path) ? ' (persistent volume)' : ' (link to nothing in the sandbox)')]
   return table('files', [
     { name: 'Name', kind: 'name', value: (e) => base(e.path), show: open },
-    { name: 'Size', kind: 'number', value: (e) => e.size, show: (e) => !isDirectory(e) && bytes(e.size) },
+    { name: 'Size', kind: 'number', value: (e) => e.size, show: (e) => isFile(e) && bytes(e.size) },
     { name: 'Changed', value: (e) => e.mtime, show: (e) => when(e.mtime) },
     { name: 'Mode', value: (e) => e.mode },
     { name: 'User', value: (e) => e.uid },
     { name: 'Group', value: (e) => e.gid },
-    { name: 'Download', show: (e) => !isDirectory(e) && download(id, e.path) },
+    { name: 'Download', show: (e) => isFile(e) && download(id, e.path) },
   ], need(`directory ${id} ${path}`, () => fromAgent(agent, 'files/browse', { path })), { empty: 'The directory is empty' })
 }
 
-// The number of bytes of the damaged or incomplete character that ends at `end`. All bytes of an
-// incomplete character arrive as one replacement character.
-async function lastCharacterLength(read, end, most) {
-  for (let length = Math.min(LONGEST_INCOMPLETE, most); length > 1; length--) {
-    if ((await read({ offset: end - length, length })).data === REPLACEMENT) return length
-  }
-  return 1
-}
-
-// The last `first` bytes of a file, and all that is added.
-export function followed(id, path, first) {
-  const agent = registeredAgent(id)
-  const read = (parameters) => fromAgent(agent, 'files/read', { path, ...parameters })
-  return need(`tail ${id} ${first} ${path}`, async (before) => {
-    const end = (await read({ offset: -1 })).offset
-    // A file that got shorter was begun anew; one that runs away is caught up with.
-    const goesOn = before && before.offset <= end && end - before.offset < KEPT
-    let { offset, text, cut } = goesOn ? before : { offset: Math.max(0, end - first), text: '', cut: end > first }
-    while (offset < end) {
-      const length = Math.min(TAIL, end - offset)
-      const { data } = await read({ offset, length })
-      const next = offset + length
-      // A character that was cut in two is read again, with its rest.
-      const isSplit = data.endsWith(REPLACEMENT)
-      text += isSplit ? data.slice(0, -1) : data
-      offset = isSplit ? next - await lastCharacterLength(read, next, length) : next
-      if (next === end) break
-    }
-    if (text.length > KEPT) [text, cut] = [text.slice(-KEPT / 2), true]
-    return { offset, text: cut ? text.replace(CUT_CHARACTER, '') : text, cut }
-  })
-}
-
-export const logView = (text, name) => h('div', { class: 'log', tabindex: 0, role: 'region', 'aria-label': name }, h('pre', {}, text))
-
 function tail(id, path) {
-  const shown = followed(id, path, TAIL)
-  return [shown.cut && note(`Showing only the end of the file (${bytes(shown.offset)} in total).`),
-    shown.text ? h('div', { id: 'log' }, logView(shown.text, base(path))) : note('The file is empty')]
+  const { text, cut, size, rewritten } = followed(id, path, PIECE)
+  return [cut && note(`Showing only the end of the file (${bytes(size)} in total).`),
+    rewritten && note('The file was rewritten ', when(rewritten), ', and not only appended to. This is its new content.'),
+    text ? h('div', { id: 'log' }, logView(text, base(path))) : note('The file is empty')]
 }

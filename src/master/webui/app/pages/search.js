@@ -10,6 +10,7 @@ import { serviceOf } from '../service.js'
 import { attempt, read, redraw } from '../sources.js'
 import { attributes, everyAgent, life as agentLife } from './agents.js'
 import { life as frameworkLife } from './frameworks.js'
+import { recurringJobs } from './jobs.js'
 import { declaredServices } from './services.js'
 
 const SHOWN = 20
@@ -59,6 +60,8 @@ function kinds() {
       link: ({ name, framework }) => link(['frameworks', framework, 'services', name], name),
       details: (one) => [hasEnded(one) ? 'ended service' : count(one.active, 'active task'), ' of ',
         frameworkLink(one.framework)] },
+    { title: 'Recurring jobs', items: recurringJobs(), names: ({ name }) => [name],
+      link: ({ name, framework }) => link(['frameworks', framework, 'services', name], name), details: (job) => job.schedule },
     { title: 'Agents', items: agents, names: ({ hostname, id }) => [hostname, hostname?.split('.')[0], id],
       more: (agent) => [agent.pid?.split('@')[1], agentLife(agent), attributes(agent).replaceAll(': ', ':')],
       link: ({ hostname, id }) => link(['agents', id], hostname ?? short(id)), details: (agent) => [agentLife(agent), attributes(agent)].filter(Boolean).join(', ') },

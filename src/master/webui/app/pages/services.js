@@ -2,18 +2,25 @@
 import { isTrouble, stateBar, taskStates } from '../bars.js'
 import { agents, awaitedAgents, model } from '../cluster.js'
 import { frameworkColumn, frameworkLink, taskTable } from '../columns.js'
-import { frameworkCounts, isJob, serviceCount, taskCount, waitingOf } from '../declared.js'
+import {
+  frameworkCounts, isJob, isOfRunner, isPerHost, mainPort, serviceCount, taskCount, waitingOf,
+} from '../declared.js'
 import {
   findingColumn, findings, findingsAbout, findingsNote, isRestricted, updateOf,
 } from '../doctor.js'
 import { facts, h, link, note, section } from '../dom.js'
-import { tally, when } from '../format.js'
+import { count, tally, when } from '../format.js'
+import { jobOf } from '../job.js'
 import { changedAt, hasFailed, isActive, isLive, taskKey } from '../model.js'
 import { carried, controls, selected, selection } from '../selection.js'
 import { serviceOf } from '../service.js'
+import {
+  findingsByService, isCurrent, isToldToStop, serviceState, stateWord,
+} from '../service-state.js'
 import { attempt } from '../sources.js'
 import { table } from '../table.js'
 import { volumeList } from '../volumes.js'
+import { jobFacts, jobList } from './jobs.js'
 
 // The default order: by the share of tasks in trouble, then of those that have not started.
 const CHANGING = new Set(['staging', 'starting', 'killing'])
@@ -22,8 +29,11 @@ const weight = (state) => (isTrouble(state) ? 1 : CHANGING.has(state) ? 1e-6 : 0
 const serviceKey = (task) => taskKey(task.framework_id, serviceOf(task))
 const replicas = () => model().tasks.filter((task) => !isJob(task))
 
-function urgency({ states, size, missing, comesFirst, ended }) {
-  if (ended) return -1
+function urgency(group) {
+  const { states, size, missing, comesFirst, ended, whole } = group
+  // The earlier failures of a service that is meant to be stopped need nobody's attention.
+  if (ended || !isCurrent(whole)) return -2
+  if (isToldToStop(group)) return -1
   const troubled = [...states].reduce((sum, [state, number]) => sum + weight(state) * number, 0)
   return (comesFirst ? 2 : 0) + (troubled + missing) / (size + missing || 1)
 }
@@ -42,7 +52,12 @@ const applies = ({ isCountUnknown, states }, { id }) => (
 const endOf = (framework) => model().frameworks.get(framework)?.unregistered_time
 const endNote = ({ ended }) => ended > 0 && h('div', { class: 'quiet' }, 'ended ', when(ended))
 const isUnmanaged = (framework) => model().frameworks.get(framework)?.connected === false
-const schedulerNote = (group) => group.active > 0 && isUnmanaged(group.framework) && h('div', { class: 'bad' }, 'scheduler disconnected')
+
+// A stopped service needs no scheduler.
+function schedulerNote({ framework, active, wanted, isPerHost, ended }) {
+  const needsOne = !ended && (active > 0 || wanted > 0 || isPerHost)
+  return needsOne && isUnmanaged(framework) && h('div', { class: 'bad' }, 'scheduler disconnected')
+}
 
 function shortageNote({ missing, framework, isCountUnknown }) {
   if (isCountUnknown) return h('div', {}, 'waiting for agents')
@@ -66,13 +81,13 @@ function volumes(tasks) {
   return volumeList(active.length > 0 ? active : last())
 }
 
-// The agent's host name and the first port of each ready replica.
+// The agent's host name and the $PORT of each ready replica.
 function addresses(tasks) {
   const [known, stateOf] = [attempt(agents).made, taskStates()]
   const found = tasks.filter((task) => stateOf(task) === 'running').map((task) => {
     const host = known?.get(task.slave_id)?.hostname
-    const ports = String(task.resources?.ports).match(/\d+/g)
-    return host && ports && `${host}:${Math.min(...ports)}`
+    const port = mainPort(task)
+    return host && port && `${host}:${port}`
   })
   return found.filter(Boolean).sort().join(', ')
 }
@@ -108,9 +123,12 @@ export function declaredServices() {
     found.get(key).members.push(task)
   }
 
+  const stateOf = taskStates()
   for (const [key, one] of found) {
+    const ignoresAbsent = isPerHost(frameworks.get(one.framework))
+    const isPresent = (task) => isLive(task) && !(ignoresAbsent && stateOf(task) === 'unknown')
     one.wanted ??= serviceCount(one.members)
-    one.missing = Math.max(0, one.wanted - one.members.filter(isLive).length)
+    one.missing = Math.max(0, one.wanted - one.members.filter(isPresent).length)
     if (one.wanted === undefined || endOf(one.framework)) found.delete(key)
   }
   return found
@@ -120,17 +138,25 @@ export function declaredServices() {
 function grouped(tasks, isShown) {
   const declared = declaredServices()
   const awaitsAgents = awaitedAgents(model()).size > 0
+  const findingIds = findingsByService()
   function emptyGroup(key, framework, service, name) {
     const { wanted, missing = 0 } = declared.get(key) ?? {}
     // The missing replicas may run on agents that have not reregistered.
     const isCountUnknown = awaitsAgents && missing > 0
-    return { key, framework, name, service, wanted, missing, isCountUnknown,
-      ended: endOf(framework),
-      states: new Map(), agents: new Set(), size: 0, active: 0, changed: 0 }
+    const [owner, ended] = [model().frameworks.get(framework), endOf(framework)]
+    const group = { key, framework, name, service, wanted, missing, isCountUnknown, awaitsAgents, ended,
+      isOfRunner: isOfRunner(owner), isPerHost: !ended && isPerHost(owner),
+      isSubscribed: owner?.connected && owner.active, findingIds: findingIds.get(key) ?? new Set(),
+      states: new Map(), agents: new Set(), size: 0, active: 0, live: 0, changed: 0 }
+    // The group of all its tasks, which decide its state.
+    return Object.assign(group, { whole: group })
   }
 
   const [groups, stateOf] = [new Map(), taskStates()]
-  for (const [key, { framework, service }] of declared) {
+  // Doctor also misses a service without a count, whose last task has ended long ago.
+  const missed = (findings().find(({ id }) => id === 'services_unhealthy')?.objects ?? [])
+    .map((one) => [ofFinding(one), { framework: one.framework_id, service: one.service }])
+  for (const [key, { framework, service }] of [...declared, ...missed]) {
     const group = emptyGroup(key, framework, service, service)
     if (isShown(group)) groups.set(key, group)
   }
@@ -148,8 +174,27 @@ function grouped(tasks, isShown) {
     group.active += isActive(task)
     if (isActive(task)) group.agents.add(task.slave_id)
     group.changed = Math.max(group.changed, changedAt(task))
+    if (isLive(task)) {
+      group.live += !(group.isPerHost && state === 'unknown')
+      group.isHealthChecked ||= Boolean(task.health_check) || task.statuses.at(-1)?.healthy !== undefined
+    } else if (!group.lastEnded || changedAt(task) >= changedAt(group.lastEnded)) group.lastEnded = task
   }
   return [...groups.values()]
+}
+
+// For groups that have only a part of their active tasks.
+function addWholes(groups) {
+  const keys = new Set(groups.map(({ key }) => key))
+  const frameworks = new Set(groups.map(({ framework }) => framework))
+  const tasks = replicas().filter((task) => frameworks.has(task.framework_id) && keys.has(serviceKey(task)))
+  const wholes = new Map(grouped(tasks, ({ key }) => keys.has(key)).map((whole) => [whole.key, whole]))
+  for (const group of groups) group.whole = wholes.get(group.key)
+}
+
+// A stopped service's failures are history, so they are not shown in red.
+function taskBar(group, to) {
+  if (!isToldToStop(group) || group.active > 0) return stateBar(group.states, to, group.missing)
+  return group.size > 0 && to(count(group.size, 'ended task'))
 }
 
 function columns(choice) {
@@ -157,9 +202,10 @@ function columns(choice) {
   return [
     { name: 'Service', kind: 'name', value: (g) => g.name, show: (g) => to(g, g.name) },
     frameworkColumn((g) => g.framework),
+    { name: 'State', value: urgency, also: (g) => serviceState(g.whole), show: (g) => stateWord(serviceState(g.whole)) },
     { name: 'Ready', kind: 'number', value: readyCount, show: readyText },
-    { name: 'States', kind: 'bars', value: urgency, also: (g) => [...g.states.keys()].join(' '),
-      show: (g) => [stateBar(g.states, (text, state) => to(g, text, state), g.missing),
+    { name: 'Tasks', kind: 'bars', value: (g) => g.size, also: (g) => [...g.states.keys()].join(' '),
+      show: (g) => [taskBar(g, (text, state) => to(g, text, state)),
         shortageNote(g), updateNote(g), schedulerNote(g), endNote(g)] },
     findingColumn(ofFinding, findingKeys, to, applies),
     { name: 'Changed', value: (g) => g.changed, show: (g) => when(g.changed) },
@@ -171,38 +217,57 @@ function columns(choice) {
 export function servicesInTrouble() {
   const stateOf = taskStates()
   const named = findings().flatMap(({ id, objects = [] }) => objects
-    .filter((object) => object.service)
+    .filter((object) => object.service && !jobOf(model().frameworks.get(object.framework_id)))
     .map((object) => ({ ...object, key: ofFinding(object), isLoop: id === 'crash_loop' })))
   const troubled = model().tasks.filter((task) => isActive(task)
     && (isTrouble(stateOf(task)) || isUnmanaged(task.framework_id)) && !isJob(task))
 
-  const frameworks = new Set([...named, ...troubled].map((one) => one.framework_id))
+  const unmanaged = [...model().frameworks.values()].filter(({ id }) => isUnmanaged(id))
+    .flatMap((one) => [...frameworkCounts(one)].filter(([, wanted]) => wanted > 0)
+      .map(([service]) => ({ framework_id: one.id, key: taskKey(one.id, service) })))
+
+  const frameworks = new Set([...named, ...unmanaged, ...troubled].map((one) => one.framework_id))
   if (frameworks.size === 0) return false
-  const keys = new Set([...named.map(({ key }) => key), ...troubled.map(serviceKey)])
+  const keys = new Set([...[...named, ...unmanaged].map(({ key }) => key), ...troubled.map(serviceKey)])
   const looping = new Set(named.filter(({ isLoop }) => isLoop).map(({ key }) => key))
   const cited = new Set(named.map((one) => model().latest.get(taskKey(one.framework_id, one.id))))
 
   const tasks = model().tasks.filter((task) => frameworks.has(task.framework_id) && !isJob(task)
     && keys.has(serviceKey(task))
     && (isActive(task) || cited.has(task) || (hasFailed(task) && looping.has(serviceKey(task)))))
-  const groups = grouped(tasks, ({ key }) => keys.has(key)).filter(({ ended }) => !ended)
+  const groups = grouped(tasks, ({ key }) => keys.has(key))
+    .filter((group) => !group.ended && !(isToldToStop(group) && group.active === 0))
   for (const group of groups) group.comesFirst = looping.has(group.key) || group.active === 0
-  return groups.length > 0 && section('Services in trouble', table('trouble', columns({}), groups, { sort: '-States', then: 'Service' }))
+  return groups.length > 0 && section('Services in trouble', table('trouble', columns({}), groups, { sort: '-State', then: 'Service' }))
 }
 
 export function services() {
   const choice = selection('services', 'hour')
-  const isShown = ({ framework, wanted }) => wanted > 0 && !choice.agent
+  const isChosen = (framework) => !choice.agent
     && ['', framework, model().frameworks.get(framework)?.name].includes(choice.framework)
+  const isShown = (group) => isChosen(group.framework) && isCurrent(group)
   // The state selects services; their bars still show all states.
   const groups = grouped(selected(replicas(), { ...choice, state: '' }), isShown)
     .filter(({ states }) => !choice.state || states.has(choice.state))
-  return { title: 'Services', body: [controls(choice), table('services', columns(choice), groups, { sort: '-States', then: 'Service', empty: 'No service has such tasks' }),
-    note(findingsNote())] }
+  if (choice.agent) addWholes(groups)
+  return { title: 'Services', body: [controls(choice), table('services', columns(choice), groups, { sort: '-State', then: 'Service', empty: 'No service has such tasks' }),
+    note(findingsNote()), !choice.state && jobList(isChosen)] }
+}
+
+function jobPage(job, tasks) {
+  const isAbout = ({ kind, id, framework_id: framework }) => (kind === 'framework' ? id : framework) === job.framework
+  const waiting = waitingOf(model().frameworks.get(job.framework))
+  return { title: `Job ${job.name}`, body: [findingsAbout(isAbout),
+    facts([['Framework', frameworkLink(job.framework)], ...jobFacts(job),
+      ['Asks for', waiting?.request], ['Waiting', waiting?.cause]]),
+    section('Tasks', taskTable(tasks, 'Framework', { folds: false })),
+  ] }
 }
 
 export function service({ framework, service: name }) {
   const tasks = model().tasks.filter((task) => task.framework_id === framework && serviceOf(task) === name)
+  const job = jobOf(model().frameworks.get(framework))
+  if (job?.name === name) return jobPage(job, tasks)
   const [group] = grouped(tasks, ({ key }) => key === taskKey(framework, name))
   if (!group) return { title: `Service ${name}`, body: note('The master has no record of tasks of this service, or you may not view them.') }
   const choice = selection('tasks')
@@ -214,7 +279,8 @@ export function service({ framework, service: name }) {
   return { title: `${kind} ${group.name}`, body: [
     findingsAbout((object, finding) => (
       keys.has(ofFinding(object, finding)) && applies(group, finding))),
-    facts([['Framework', [frameworkLink(framework), schedulerNote(group)]], ['Agents', link(['map'], group.agents.size, { 'map.service': name })],
+    facts([['Framework', [frameworkLink(framework), schedulerNote(group)]], ['State', stateWord(serviceState(group))],
+      ['Agents', link(['map'], group.agents.size, { 'map.service': name })],
       ['Ready', group.wanted >= 0 && [readyText(group), shortageNote(group), updateNote(group)]],
       ['Asks for', waiting?.request], ['Waiting', waiting?.cause],
       ['Ended', when(group.ended)], ['Addresses', addresses(tasks)], ['Volumes', volumes(tasks)],
