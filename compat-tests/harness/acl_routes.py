@@ -106,6 +106,7 @@ MASTER = [
     *views("/removed-agents /agent-events /silent-agents", "", ""),
     *views("/allocator/offer_constraints_debug", "view_frameworks", "suppressed_roles"),
     *views("/launching-tasks", "view_frameworks view_tasks", '"task_id":"t"'),
+    *views("/prometheus-targets", "view_frameworks view_tasks", "the-target"),
     *views("/task-command?framework_id=$FRAMEWORK&task_id=the-failure.0", "view_frameworks view_tasks access_sandboxes", "the-command"),
     *views("/doctor", "view_frameworks view_tasks", "the-failure"),
     *views("/explain-offers?framework=the-framework", "view_frameworks", '"framework_name"'),

@@ -113,10 +113,13 @@ def populate(master, agent, ending):
     launched["executor"]["name"] = "the-executor"
     scheduler.call("SUPPRESS")
     failing = [task(f"the-failure.{n}", offer, cpus=0.1, command={"value": "the-command", "user": "no-such-user"}) for n in range(5)]
+    target = task("the-target", offer, labels={"labels": [{"key": "mesos.metrics", "value": "true"}]})
+    target["resources"] = messages.resources(0.1, 32, ports=[(31000, 31000)], role="dev")
     reserved = messages.scalar("cpus", 0.1, reservations=[{"type": "DYNAMIC", "role": "dev", "principal": "all"}])
     unacknowledged = {"type": "RESERVE", "id": {"value": "the-operation"}, "reserve": {"resources": [reserved]}}
-    scheduler.accept([offer], [unacknowledged, {"type": "LAUNCH", "launch": {"task_infos": [launched, *failing]}}])
+    scheduler.accept([offer], [unacknowledged, {"type": "LAUNCH", "launch": {"task_infos": [launched, target, *failing]}}])
     scheduler.wait("UPDATE_OPERATION_STATUS", seconds=60)
+    scheduler.update_to("the-target", "TASK_RUNNING", seconds=60)
     for one in failing:
         scheduler.update_to(one["name"], ENDED, seconds=60)
     sandbox = eventually(lambda: list(agent.work_dir.glob("slaves/*/frameworks/*/executors/exec/runs/latest/stdout")))[0].parent.resolve()

@@ -468,7 +468,7 @@ def test_an_idle_connection_stays_open_between_requests(master):
 def test_help_lists_the_master_and_its_endpoints(master, golden):
     index = http.get_json(master.address, "/help?format=json")
     master_help = next(p for p in index["processes"] if p["id"] == "master")
-    own = ("/agent-proxy", "/agent-events", "/doctor", "/explain-offers", "/kill-task", "/launching-tasks", "/removed-agents", "/silent-agents", "/task-command")
+    own = ("/agent-proxy", "/agent-events", "/doctor", "/explain-offers", "/kill-task", "/launching-tasks", "/prometheus-targets", "/removed-agents", "/silent-agents", "/task-command")
     golden.check("help endpoints of master", sorted(e["name"] for e in master_help["endpoints"] if e["name"] not in own))
 
 

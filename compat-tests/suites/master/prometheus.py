@@ -21,14 +21,19 @@ pytestmark = [pytest.mark.ours_only("an addition of ours"), pytest.mark.skipif(n
 
 PACKAGED = clusters.REPOSITORY / "scripts/packaging/monitoring"
 NAME = 'my "app" \\ 100% ä+/b'
+COUNT = {"key": "mesos.service.replicas.shop", "value": "3"}
+RUN = {"slot": 60, "task": "t", "agent": "a", "result": "succeeded", "detail": "", "time": 61}
+JOB = {"key": "mesos.run-job", "value": json.dumps({"next": 2**33, "last": RUN})}
 
 
 def run_task(stack: ExitStack, master: Any, agent: Any) -> None:
     stack.callback(agent.reap)
-    scheduler = V1Scheduler(master.address, name=NAME, roles=["eng/active"], capabilities=MULTI, principal="ops/1").subscribe()
+    scheduler = V1Scheduler(master.address, name=NAME, roles=["eng/active"], capabilities=MULTI, principal="ops/1", labels={"labels": [COUNT, JOB]}).subscribe()
     stack.callback(scheduler.close)
     offers = scheduler.offers()
     labels = [{"key": "app.team", "value": "a\nb"}, {"key": "app-team", "value": "again"}, {"key": "token", "value": "hunter2"}]
+    # It asks to be scraped, but has no port.
+    labels += [{"key": "mesos.service", "value": "shop"}, {"key": "mesos.metrics", "value": "true"}]
     scheduler.launch(offers, [task("web", offers[0], labels={"labels": labels}), task("huge", offers[0], cpus=100)])
     scheduler.update_to("web", "TASK_RUNNING")
 
@@ -42,7 +47,7 @@ def watched() -> Iterator[list[Any]]:
         server = clusters.Daemon("prometheus", clusters.free_port())
         for daemon in master, agent, server:
             stack.callback(daemon.remove)
-        params = {"attributes": ["rack,zone"], "task_labels": ["app.team"]}
+        params = {"attributes": ["rack,zone"], "task_labels": ["app.team,mesos.service"]}
         targets = [{"targets": [master.start().address, agent.start().address]}]
         job = {"job_name": "mesos", "metrics_path": "/metrics/prometheus", "params": params, "static_configs": targets}
         config = {"global": {"scrape_interval": "1s"}, "scrape_configs": [job], "rule_files": [str(PACKAGED / "alerts.yml")]}
@@ -86,6 +91,9 @@ VALUES = {
     'mesos_allocator_mesos_quota_consumed_with_subroles{role="eng",resource="cpus"}': 0.5,
     'count(mesos_build_info{version="1.11.0"})': 2,
     "count(process_open_fds < process_max_fds and process_resident_memory_bytes > 1e6 and process_cpu_seconds_total > 0)": 2,
+    'mesos_service_replicas_wanted{service="shop"} - mesos_service_replicas_healthy': 2,
+    'mesos_service_targets_invalid{service="shop",label="mesos.metrics.port"}': 1,
+    "mesos_job_next_run_time_seconds + mesos_job_last_run_successful": 2**33 + 1,
     # As mesos_exporter has them.
     'mesos_master_cpus{type="free"}': 3.5,
     'mesos_master_mem{type="percent"}': 64 / 4096,
@@ -197,6 +205,28 @@ def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
         # A scheduler's restart at minute 5 pages nobody.
         case("MesosFrameworkDisconnected", {'mesos_master_findings{finding="frameworks_disconnected"}': "0+0x3 1 1 0 1+0x9"}),
         case("MesosWorkOverdue", {'mesos_master_findings{finding="kills_overdue"}': rises}),
+        # Another master leads from minute 9 on.
+        case("MesosServiceDown", {
+            'mesos_service_replicas_wanted{instance="a",service="web"}': "2+0x8 stale",
+            'mesos_service_replicas_healthy{instance="a",service="web"}': "2+0x5 0+0x2 stale",
+            'mesos_service_replicas_wanted{instance="b",service="web"}': "_x9 2+0x7",
+            'mesos_service_replicas_healthy{instance="b",service="web"}': "_x9 0+0x7",
+        }),
+        case("MesosServiceShort", {
+            'mesos_service_replicas_wanted{service="web"}': "2+0x16",
+            'mesos_service_replicas_healthy{service="web"}': "1+0x16",
+            'mesos_service_replicas_wanted{service="stopped"}': "0+0x16",
+            'mesos_service_replicas_healthy{service="stopped"}': "0+0x16",
+        }),
+        # The first is due in minute 2. The others were torn down, are not yet due, or have a new leader.
+        case("MesosJobUnknown", {
+            'mesos_job_next_run_time_seconds{instance="a",service="forgotten"}': "120 120 stale",
+            'mesos_job_next_run_time_seconds{instance="a",service="removed"}': "120+0x3 0+0x3 stale",
+            'mesos_job_next_run_time_seconds{instance="a",service="later"}': "9000 9000 stale",
+            'mesos_job_next_run_time_seconds{instance="a",service="known"}': "120 120 stale",
+            'mesos_job_next_run_time_seconds{instance="b",service="known"}': "_x3 120+0x13",
+        }),
+        case("MesosTargetsInvalid", {"mesos_service_targets_invalid": rises}),
         case("MesosMasterBehind", {'mesos_master_findings{finding="master_behind"}': rises}),
         case("MesosContainersStuck", {"mesos_containers_stuck": rises}),
         case("MesosAgentFault", {'mesos_fault_duration_seconds{finding="disk_read_only",cause="hang"}': rises}),

@@ -43,7 +43,7 @@ OUTPUTS = {
     "GET /replica/identity": '"id":',
     "GET /doctor": '"complete":true',
     "GET /removed-agents, GET /agent-events": '"hostname":"retired"',
-    "GET /silent-agents": "[]",
+    "GET /silent-agents, GET /prometheus-targets": "[]",
     "GET /launching-tasks": '"task_id":"custom"',
     "GET /task-command": "sleep 600",
     "GET /task-launch": '"began":',

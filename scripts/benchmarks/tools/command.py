@@ -7,13 +7,14 @@ import tempfile
 from .. import limits, sides
 from ..large.generator import Size
 from ..masters import AGENTS
+from .discovery import discovery
 from .driver import driver
 from .output import output
 from .reads import TASK_SHOW, reads
 from .starts import starts
 from .usage import usage
 
-ALL_ROWS = ["reads", "usage", "starts", "output", "driver"]
+ALL_ROWS = ["reads", "usage", "discovery", "starts", "output", "driver"]
 ROWS = os.environ.get("BENCH_ROWS", ",".join(ALL_ROWS)).split(",")
 SERVICES = int(os.environ.get("BENCH_SERVICES", "500"))
 FRAMEWORKS = int(os.environ.get("BENCH_FRAMEWORKS", "1"))
@@ -39,6 +40,8 @@ def tools() -> int:
                 misses += misses_of_reads(side, directory)
             if "usage" in ROWS:
                 misses += usage(side, Size(AGENTS, FRAMEWORKS, 100), directory)
+            if "discovery" in ROWS and side != sides.UPSTREAM:
+                misses += discovery(side, Size(AGENTS, FRAMEWORKS, 100))
             if "starts" in ROWS:
                 print(f"\nServices of one process; {sides.name(side)}'s master and simulated agents")
                 starts(side, max(SERVICES // 10, 1), 1, directory)

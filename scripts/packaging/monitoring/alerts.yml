@@ -108,6 +108,50 @@ groups:
         annotations:
           summary: "{{ $value }} services or frameworks have the finding {{ $labels.finding }}. Run mesos doctor."
           runbook: docs/runbooks/README.md
+      # Without `instance`, these rules keep their state when another master leads.
+      - alert: MesosServiceDown
+        expr: max without (instance) (mesos_service_replicas_wanted > 0 and mesos_service_replicas_healthy == 0)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The service {{ $labels.service }} has no healthy replica. Run mesos service show."
+          runbook: docs/runbooks/service-unhealthy.md
+      - alert: MesosServiceShort
+        expr: max without (instance) (mesos_service_replicas_wanted - (mesos_service_replicas_healthy > 0)) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The service {{ $labels.service }} lacks {{ $value }} healthy replicas. Run mesos service show."
+          runbook: docs/runbooks/service-unhealthy.md
+      - alert: MesosTargetsInvalid
+        expr: max without (instance) (mesos_service_targets_invalid) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} tasks of {{ $labels.service }} are not scraped, because of their label {{ $labels.label }}."
+          runbook: docs/runbooks/service-unhealthy.md
+      - alert: MesosJobFailed
+        expr: mesos_master_findings{finding="jobs_failed"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The last run of {{ $value }} recurring jobs did not succeed. Run mesos doctor."
+          runbook: docs/runbooks/job-failed.md
+      - alert: MesosJobMissed
+        expr: mesos_master_findings{finding="jobs_missed"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Recurring jobs have missed a run. Run mesos doctor."
+          runbook: docs/runbooks/job-failed.md
+      - alert: MesosJobUnknown
+        # A new leader does not know an idle job whose scheduler is down, so doctor cannot report it.
+        expr: >-
+          (time() - (last_over_time((max without (instance) (mesos_job_next_run_time_seconds))[8d:5m]) > 0) > 300)
+          unless max without (instance) (mesos_job_next_run_time_seconds)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The job {{ $labels.service }} is overdue, and no master knows it. Start its mesos run --file."
+          runbook: docs/runbooks/job-failed.md
       - alert: MesosSchedulersInTrouble
         expr: mesos_master_findings{finding=~"schedulers_refused|frameworks_removed|frameworks_flapping"} > 0
         for: 1m

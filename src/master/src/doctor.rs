@@ -37,7 +37,7 @@ mod starvation;
 mod work;
 mod workload;
 
-pub(crate) use observation::read_definition;
+pub(crate) use observation::{read_definition, read_task};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

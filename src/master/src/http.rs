@@ -17,6 +17,7 @@ mod schedule;
 mod schedule_version;
 mod scheduler;
 mod spelling;
+mod targets;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -148,6 +149,7 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
     router = kill_task::routes(router, &context);
     router = diagnosis::routes(router, &context);
     router = explain::routes(router, &context);
+    router = targets::routes(router, &context);
     if context.agent_proxy {
         router = agent_proxy::routes(router, &context);
     }

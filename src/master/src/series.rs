@@ -1,11 +1,21 @@
-//! The series for each agent that mesos_exporter makes of a master's `/state`. Everybody who may read that sees these amounts.
+//! The series that come from a master's `/state`: those for each agent, as mesos_exporter makes
+//! them, and those for each service and job. A scrape gets what its principal would see there.
 
+mod jobs;
+mod services;
+
+use std::sync::Arc;
+
+use daemon::authorization::{SharedAuthorizer, subject};
 use daemon::series::Wanted;
 use libprocess::metrics::Metrics;
 use libprocess::metrics::exposition::{Exposition, Kind, Labels};
 use master_core::Resources;
 
+use self::services::Services;
 use crate::shell::Handle;
+use crate::views::cache::Cache;
+use crate::views::viewer::Viewer;
 
 /// A resource, the end of its series' names, what its amount is multiplied by, and the unit that comes of it.
 const RESOURCES: [(&str, &str, f64, &str); 4] = [
@@ -53,6 +63,38 @@ pub(crate) fn install(metrics: &Metrics, handle: Handle, quorum: Option<usize>) 
                 &agent.total_resources.unreserved(),
             );
             attributes.add_attributes(all, Some(pid), &agent.info.attributes());
+        }
+    });
+}
+
+/// Only a leader that has read its registry has them.
+pub(crate) fn install_services(
+    metrics: &Metrics,
+    handle: Handle,
+    authorizer: SharedAuthorizer,
+    cache: Arc<Cache>,
+) {
+    metrics.collector(Some(("master", "/state")), move |request, all| {
+        let state = &*handle.state();
+        if !state.is_leading() {
+            return;
+        }
+        let viewer = &Viewer::new(&authorizer.current(), subject(request.principal.as_deref()));
+        for framework in state.frameworks.values() {
+            if viewer.sees_framework(&framework.info) {
+                let services = Services {
+                    state,
+                    framework,
+                    viewer,
+                };
+                services.add(all, &cache.labeled.of(framework));
+                jobs::add(all, framework);
+            }
+        }
+        for (_, framework) in state.completed_frameworks.iter() {
+            if viewer.sees_framework(&framework.info) {
+                jobs::add(all, framework);
+            }
         }
     });
 }

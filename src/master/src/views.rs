@@ -12,6 +12,7 @@
 //! * [`building`]: where they are built.
 //! * [`cache`]: what is kept of one for the next.
 //! * [`lists`]: how long lists are cached.
+//! * [`targets`]: the tasks that Prometheus should scrape, which [`labeled`] finds.
 //! * [`page`]: a body that shares cached text.
 
 pub mod answer;
@@ -19,6 +20,7 @@ pub mod building;
 pub mod cache;
 pub mod endpoints;
 pub mod entities;
+pub mod labeled;
 pub mod lists;
 pub mod maintenance;
 pub mod model;
@@ -28,5 +30,6 @@ pub mod page;
 pub mod roles;
 pub mod scope;
 pub mod summary;
+pub mod targets;
 pub mod tasks;
 pub mod viewer;

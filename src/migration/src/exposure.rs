@@ -8,13 +8,14 @@ const OF_AGENT_PROXY: [&str; 2] = ["/agent-proxy", "/task-command"];
 /// The routes below `/master` that Apache Mesos 1.11.0 lacks. A test compares them with `/help`.
 /// The rule for `/metrics/snapshot` also closes `/metrics/prometheus`, and the masters need
 /// `/replica/identity` for each other.
-const ADDED: [&str; 9] = [
+const ADDED: [&str; 10] = [
     "/agent-events",
     "/agent-proxy",
     "/doctor",
     "/explain-offers",
     "/kill-task",
     "/launching-tasks",
+    "/prometheus-targets",
     "/removed-agents",
     "/silent-agents",
     "/task-command",

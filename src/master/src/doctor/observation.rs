@@ -74,8 +74,8 @@ pub(super) fn last_health(statuses: Fields<'_>) -> Option<bool> {
     Some(last.integer(status::HEALTHY)? != 0)
 }
 
-pub(super) fn observe_task<'a>(scene: &Scene<'_>, task: &'a Task) -> outcomes::Task<'a> {
-    let shows_messages = scene.reader.shows_messages;
+/// The definition and the statuses, with the times that the task's agent has reported.
+pub(crate) fn read_task(task: &Task, shows_messages: bool) -> outcomes::Task<'_> {
     let (mut observed, statuses) = read_definition(task);
     for mut fields in statuses.messages(task::STATUSES) {
         let state = fields.integer(status::STATE);
@@ -98,7 +98,11 @@ pub(super) fn observe_task<'a>(scene: &Scene<'_>, task: &'a Task) -> outcomes::T
             .filter(|_| is_current)
             .and_then(|reason| reason.try_into().ok());
     }
+    observed
+}
 
+pub(super) fn observe_task<'a>(scene: &Scene<'_>, task: &'a Task) -> outcomes::Task<'a> {
+    let mut observed = read_task(task, scene.reader.shows_messages);
     let lead = clock_lead(scene, task, observed.updated);
     if let Some(since) = task
         .unhealthy_since

@@ -95,6 +95,7 @@ impl Services<'_> {
             &authorizer,
         );
         authorization::guard(node, &authorizer);
+        series::install_services(&metrics, handle.clone(), authorizer.clone(), cache.clone());
         let work_dir = match registry {
             Registry::ReplicatedLog { work_dir, .. } => Some(work_dir.into()),
             Registry::InMemory => None,

@@ -9,6 +9,7 @@ use master_core::ids::AgentId;
 use master_core::state::{Agent, Task};
 use proto::mesos::ExecutorInfo;
 
+use super::labeled::LabeledTasks;
 use super::lists::Lists;
 
 /// What nobody has asked for during a whole period is freed at its end.
@@ -31,6 +32,7 @@ pub struct Cache {
     pub(super) api_agents: Lists<Agent>,
     /// Agents as fields of the operator API's `GetAgents`.
     pub(super) encoded_agents: Lists<Agent, (), Vec<u8>>,
+    pub(crate) labeled: LabeledTasks,
     spare: Spare,
 }
 
@@ -51,6 +53,7 @@ impl Cache {
             api_tasks,
             api_agents,
             encoded_agents,
+            labeled,
             spare,
         } = self;
         [tasks, api_tasks].into_iter().for_each(Lists::expire);
@@ -59,6 +62,7 @@ impl Cache {
             .for_each(Lists::expire);
         executors.expire();
         encoded_agents.expire();
+        labeled.expire();
         spare.take();
     }
 
