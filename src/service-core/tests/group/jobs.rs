@@ -5,7 +5,7 @@ mod checks;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use outcomes::job::Outcome;
+use outcomes::job::{Outcome, Problem};
 use service_core::definition::file;
 
 pub use self::checks::History;
@@ -189,6 +189,11 @@ impl Simulation {
         (0..self.size).for_each(|machine| self.restart(machine, true, end));
     }
 
+    fn set_clocks(&mut self, error: i64, time: u64) {
+        (self.world().machines.iter_mut()).for_each(|machine| machine.clock_error = error);
+        self.run_for(seconds(time));
+    }
+
     fn last_cause(&self) -> String {
         self.world().job.missed.last().unwrap().1.clone()
     }
@@ -278,14 +283,29 @@ fn a_start_timeout_counts_from_each_slot_and_spares_a_launched_run() {
 #[test]
 fn a_clock_that_goes_back_repeats_no_slot_and_one_that_goes_forward_kills_no_run() {
     let (mut all, first) = started("", &[30]);
-    let mut set_clocks = |error, time| {
-        (all.world().machines.iter_mut()).for_each(|machine| machine.clock_error = error);
-        all.run_for(seconds(time));
-    };
-    set_clocks(-120, 180);
-    set_clocks(3480, 60);
+    all.set_clocks(-120, 180);
+    all.set_clocks(3480, 60);
     assert_eq!(all.minutes(first), (vec![0, 1, 62], (2..62).collect()));
     assert_eq!(all.world().kills, 0);
+}
+
+#[test]
+fn a_clock_that_was_a_year_ahead_is_reported_and_a_teardown_lets_the_job_resume() {
+    let (mut all, first) = started("", &[2]);
+    all.set_clocks(365 * 86_400, 30);
+    all.set_clocks(0, 120);
+    let mut world = all.world();
+    let ledger = world.job.ledger.clone();
+    let problems = ledger.problems(world.wall_time(0) as f64);
+    assert!(problems.contains(&Problem::Ahead(ledger.handled)));
+
+    world.tear_down(ledger.framework_id.as_ref().unwrap());
+    world.job.is_forgetful = true;
+    drop(world);
+    all.run_for(seconds(5));
+    all.deploy_job(EVERY_MINUTE);
+    all.run_for(seconds(30));
+    assert_eq!(all.minutes(first).0, [0, 3, 365 * 1440]);
 }
 
 #[test]

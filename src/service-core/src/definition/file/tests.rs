@@ -92,6 +92,18 @@ fn each_key_of_a_job_changes_its_hash_and_no_spelling_does() {
 }
 
 #[test]
+fn a_run_by_hand_is_a_single_task_with_the_entrypoint_and_the_limit_of_its_job() {
+    let keys = "image = 'db'\nargs = true\ncommand = ['dump']\ntime-limit = '1h'";
+    let job = only(&format!("[db]\nuser = 'a'\nschedule = '@daily'\n{keys}"));
+    let run = Builder::run_of(&job, None).finish().unwrap();
+    assert_eq!(
+        (&*run.name, run.replicas, run.program()),
+        ("db-job", None, None)
+    );
+    assert_eq!((run.command, run.time_limit), (job.command, job.time_limit));
+}
+
+#[test]
 fn a_mistake_has_its_line_and_cause_but_no_value_of_a_variable() {
     for (line, expected) in [
         ("replica = 2", "line 4: unknown key 'replica'"),
