@@ -98,7 +98,9 @@ impl Scheduler {
 
     /// A loss stays due until its replacement has proven itself, because that may fail the update.
     pub(super) fn forget_replaced_losses(&mut self, wanted: usize) {
-        if !self.restoration.lost.is_empty() && self.is_stable(wanted) {
+        // With a replica on each machine, that of an absent one is replaced only when it returns.
+        let may_return = self.is_per_host() && self.update != Update::Idle;
+        if !self.restoration.lost.is_empty() && !may_return && self.is_stable(wanted) {
             self.restoration.lost.clear();
         }
     }

@@ -8,7 +8,7 @@ use super::started;
 use crate::cluster::Standing;
 use crate::host::Team;
 use crate::seeds;
-use crate::world::FOR_EVER;
+use crate::world::{FOR_EVER, seconds};
 
 fn published(web: &Team) -> usize {
     web.published_count(&web.world()).unwrap()
@@ -107,6 +107,22 @@ fn a_version_that_crashes_or_does_not_fit_costs_at_most_one_machine() {
         web.run(200);
         assert_eq!(web.count("v1"), old);
     }
+}
+
+#[test]
+fn after_a_failed_update_an_undrained_machine_gets_its_old_version_back() {
+    let mut web = started(Goal::Each, 3);
+    // Only this machine gets the new version, and its own replica is restored afterwards.
+    web.crash_one("v1");
+    web.reload("-- hopeless");
+    web.run(90);
+    let state = web.scheduler().update_state();
+    assert_eq!((state, web.count("v1")), (Update::Failed, 3));
+
+    let until = web.world().now + seconds(60);
+    web.world().drain(1, until);
+    web.run(90);
+    assert_eq!(web.count("v1"), 3);
 }
 
 #[test]
