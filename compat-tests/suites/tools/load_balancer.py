@@ -1,6 +1,7 @@
 """`mesos proxy` keeps a real HAProxy's servers equal to the healthy replicas of services."""
 # ruff: noqa: F811
 
+import contextlib
 import json
 import os
 import signal
@@ -9,7 +10,7 @@ import sys
 
 import pytest
 
-from harness import http, messages, zookeeper
+from harness import http, messages, task_groups, zookeeper
 from harness.batch import Batch
 from harness.cli import Mesos
 from harness.cluster import Cluster
@@ -131,6 +132,43 @@ def test_a_failed_reload_changes_nothing_and_a_killed_haproxy_is_replaced(site, 
         assert "ConnectionRefused" in answers(balancer.address)
 
 
+def test_a_pod_is_served_and_keeps_the_clients_of_its_ports_last_holder_out(site, target):
+    port = free_port(keep=True)
+    site.start(target, agents=0)
+    site.add_agent(resources=f"cpus:2;mem:1024;ports:[{port}-{port}]")
+    process, _ = serve(site, replicas=1)
+
+    pods = f"127.0.0.1:{free_port(keep=True)}"
+    more = route(pods, "admin", "dev", port="http")
+    with LoadBalancer(site.mesos, "web", more, host=HOST) as balancer:
+        balancer.wait_for_servers(1)
+        kept = Client(balancer.address, HOST)
+        eventually(lambda: kept.request() or kept.answered, 60)
+        # The client's connection stays with the previous process.
+        balancer.reload(balancer.routes + route(balancer.address, "other", host=f"other.{HOST}"))
+
+        # Nobody acknowledges TASK_KILLING, so the master sends no event for the end.
+        process.kill()
+        site.mesos(f"task kill {site.tasks('web')[0]['id']} --yes")
+        eventually(lambda: site.tasks("web")[0]["state"] == "TASK_KILLED", 120, interval=0.3)
+
+        batch = Batch(site.master.address, "admin")
+        batch.scheduler.call("REVIVE")
+        declared = {"visibility": "CLUSTER", "ports": {"ports": [{"number": port, "name": "http"}]}}
+        task = task_groups.task("admin", f"PORT={port}; {SERVER[2]}", discovery=declared)
+        held = messages.resources(0.1, 32, 32, role="dev")
+        held.append(messages.ranges("ports", (port, port), allocation_info={"role": "dev"}))
+        task_groups.launch(batch.scheduler, task, resources=held)
+        batch.wait(["admin"], ["TASK_RUNNING"])
+        eventually(lambda: answers(pods) == "status 200", 120, interval=0.2)
+
+        kept.lost.clear()
+        kept.request()
+        assert kept.lost == ["status 503"]
+        kept.connection.close()
+        eventually(lambda: balancer.process_count() == 1, 60)
+
+
 @pytest.mark.open_cluster("the case has accounts of its own")
 def test_the_proxy_needs_only_a_password_and_two_acls(site, target, tmp_path, monkeypatch):
     monkeypatch.setattr(http, "CREDENTIALS", "proxy:right")
@@ -188,9 +226,71 @@ def test_one_failed_check_does_not_cut_off_a_replica_whose_scheduler_is_down(sit
         balancer.wait_for_servers(1)
         process.kill()
         (tmp_path / "sick").touch()
-        eventually(lambda: "scheduler last heard" in balancer.sees(""), 120, interval=0.5)
+        eventually(lambda: "failing their health check" in balancer.sees(""), 120, interval=0.5)
         eventually(lambda: answers(balancer.address) == "status 200", 60)
         print(balancer.sees(""))
+
+
+@long
+def test_a_port_that_closes_while_no_master_answers_does_not_lead_to_its_next_user(site, target):
+    site.start(target, agents=0, registry="replicated_log")
+    site.add_agent(resources=ports())
+    process, _ = serve(site, "--health-retries=1000", 1, ("sh", "-c", f"echo $$ >{site.directory}/pid; {SERVER[2]}"))
+
+    with LoadBalancer(site.mesos, "web", host=HOST) as balancer:
+        (server,) = balancer.wait_for_servers(1)
+        site.master.kill()
+        balancer.sees("The servers stay as they are")
+        os.kill(int((site.directory / "pid").read_text()), signal.SIGKILL)
+        balancer.sees(f"Removed {server}")
+
+        with socket.create_server(("127.0.0.1", int(server.partition(":")[2]))):
+            assert answers(balancer.address, HOST) == "status 503"
+
+        site.master.start()
+        balancer.wait_for_servers(1)
+        eventually(lambda: answers(balancer.address, HOST) == "status 200", 60)
+        assert process.poll() is None
+
+
+@long
+def test_the_connections_of_a_lost_replica_end_once_it_is_replaced_also_after_a_reload(site, target):
+    site.start(target, agents=0)
+    site.add_agent(resources=ports())
+    serve(site, replicas=1, command=("sh", "-c", LINGERING))
+
+    with LoadBalancer(site.mesos, "web") as balancer:
+        balancer.wait_for_servers(1)
+        pool = [Client(balancer.address, HOST) for _ in range(2)]
+        for number, client in enumerate(pool):
+            balancer.reload(balancer.routes + route(f"127.0.0.1:{free_port(keep=True)}", f"x{number}"))
+            client.request()
+
+        # Its task runs on, as it does behind a broken network.
+        site.nodes["node1"].stop_agent()
+        site.mesos(f"agent gone {site.nodes['node1'].agent_id} --yes")
+        balancer.wait_for_servers(0)
+        for client in pool:
+            client.request()
+            assert (client.answered, client.retried) == (2, 0)
+
+        site.add_agent(resources=ports())
+        for client in pool:
+            client.connection.sock.settimeout(180)
+            with contextlib.suppress(ConnectionResetError):
+                assert client.connection.sock.recv(1) == b""
+            client.connection.close()
+        balancer.sees("Closing its connections")
+
+
+@long
+def test_a_frozen_haproxy_is_replaced(site, target):
+    site.start(target, agents=0)
+    with LoadBalancer(site.mesos, "web", host=HOST) as balancer:
+        balancer.sees("0 servers")
+        os.kill(balancer.haproxy_pid(), signal.SIGSTOP)
+        eventually(lambda: "Killing a process" in balancer.sees(""), 120, interval=1)
+        eventually(lambda: answers(balancer.address, HOST) == "status 503", 60)
 
 
 @long

@@ -22,7 +22,7 @@ def test_each_step_prints_what_the_guide_shows(site, target, tmp_path, monkeypat
     site.start(target, agents=0)
     site.add_agent(resources=ports())
     monkeypatch.chdir(tmp_path)
-    free = {shown: str(free_port(keep=True)) for shown in ("8080", "5432", "8443")}
+    free = {shown: str(free_port(keep=True)) for shown in ("8080", "5432", "8443", "9180")}
 
     def local(text):
         for shown, port in free.items():
@@ -46,6 +46,8 @@ def test_each_step_prints_what_the_guide_shows(site, target, tmp_path, monkeypat
     proxy, sees = start("proxy")
     step(GUIDE, "proxy").check(lambda: sees(""), varying=[r"(?<=port )\d+"])
     follow("request")
+    status = step(GUIDE, "status")
+    status.check(printed(site.mesos, local(status.script)), varying=[r"(?<=port )\d+"])
 
     certificate = tmp_path / "certificate"
     pki.issue(certificate, "shop", pki.leaf())

@@ -14,6 +14,7 @@ use crate::Scope;
 /// A call that changes nothing.
 #[derive(Debug, Clone, Copy)]
 pub enum Read<'a> {
+    GetExecutors,
     GetLoggingLevel,
     GetMaintenanceSchedule,
     GetMaintenanceStatus,
@@ -109,6 +110,7 @@ impl Encoded {
 impl Read<'_> {
     pub(crate) fn encode(self) -> Encoded {
         let (name, arguments) = match self {
+            Self::GetExecutors => ("GET_EXECUTORS", None),
             Self::GetLoggingLevel => ("GET_LOGGING_LEVEL", None),
             Self::GetMaintenanceSchedule => ("GET_MAINTENANCE_SCHEDULE", None),
             Self::GetMaintenanceStatus => ("GET_MAINTENANCE_STATUS", None),

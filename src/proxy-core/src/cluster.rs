@@ -12,11 +12,13 @@
 //!     └────────────────────── the leader lists it ───────────────────────┘
 //! ```
 
+mod tasks;
+
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 
 use crate::events::{self, Event};
-use crate::replica::Replica;
+use crate::replica::{ExecutorKey, Replica};
 
 /// An entry of the master's list of agents. The event stream does not report these states.
 pub struct Agent {
@@ -37,7 +39,18 @@ pub enum AgentState {
     Draining,
 }
 
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+/// A place in the order of the master's events.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Moment(u64);
+
+/// A replica without a volume that the master has given up, and that may still have clients.
+pub(crate) struct Unreachable {
+    pub replica: Replica,
+    pub ip: IpAddr,
+    pub since: Moment,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TaskKey {
     pub framework_id: String,
     pub task_id: String,
@@ -46,6 +59,7 @@ pub(crate) struct TaskKey {
 #[derive(Default)]
 pub struct Cluster {
     pub(crate) replicas: BTreeMap<TaskKey, Replica>,
+    pub(crate) unreachable: BTreeMap<TaskKey, Unreachable>,
     pub(crate) framework_names: HashMap<String, String>,
     /// The frameworks whose schedulers are away, and so acknowledge no status.
     pub(crate) absent_schedulers: HashSet<String>,
@@ -53,8 +67,21 @@ pub struct Cluster {
     /// The agents that were disconnected or draining in the last list.
     pub(crate) doubtful_agents: HashSet<String>,
     pub(crate) recovering_agents: HashSet<String>,
+    /// An index of `replicas`. It keeps the keys of ended tasks until the next snapshot.
+    keys_by_agent: HashMap<String, Vec<TaskKey>>,
+    /// Those with a task that has a volume, which the other tasks of its pod can mount.
+    executors_with_volumes: HashSet<ExecutorKey>,
+    now: Moment,
+    /// When the last task was added whose executor may hold its ports, until that is read.
+    unread_executor: Option<Moment>,
     has_snapshot: bool,
-    is_snapshot_due: bool,
+    /// A task is carried over although its agent is no longer recovering.
+    ///
+    /// The task has probably ended in the failover, for which there is no event. But its event may
+    /// also be on its way, so only a new subscription can tell.
+    has_overdue_task: bool,
+    /// Something suggests that a task has ended without an event.
+    has_suspicion: bool,
 }
 
 impl Cluster {
@@ -63,12 +90,18 @@ impl Cluster {
         self.has_snapshot
     }
 
-    /// Whether a task is carried over although its agent is no longer recovering.
-    ///
-    /// The task has probably ended in the failover, for which there is no event. But its event may
-    /// also be on its way, so only a new subscription can tell.
+    pub fn now(&self) -> Moment {
+        self.now
+    }
+
+    /// Whether only a new subscription can tell if a task still runs.
     pub fn needs_snapshot(&self) -> bool {
-        self.is_snapshot_due
+        self.has_overdue_task || self.has_suspicion
+    }
+
+    /// Whether a task waits for [`Self::set_executors`].
+    pub fn needs_executors(&self) -> bool {
+        self.unread_executor.is_some()
     }
 
     pub fn has_carried_over_tasks(&self) -> bool {
@@ -77,10 +110,14 @@ impl Cluster {
 
     /// For agents that an operator has marked gone. Apache Mesos keeps listing them as recovering.
     pub fn forget_agents(&mut self, ids: &HashSet<String>) {
-        self.replicas.retain(|_, one| !ids.contains(&one.agent_id));
+        let is_gone = |_: &_, one: &mut Replica| ids.contains(&one.agent_id);
+        for (key, replica) in Vec::from_iter(self.replicas.extract_if(.., is_gone)) {
+            self.give_up(key, replica);
+        }
     }
 
     pub fn apply(&mut self, event: Event) {
+        self.now.0 += 1;
         if let Some(subscribed) = event.subscribed {
             self.replace(&subscribed.get_state);
         } else if let Some(added) = event.task_added {
@@ -94,6 +131,7 @@ impl Cluster {
         } else if let Some(removed) = event.framework_removed {
             let id = removed.framework_info.id.value;
             self.replicas.retain(|key, _| key.framework_id != id);
+            self.unreachable.retain(|key, _| key.framework_id != id);
             self.framework_names.remove(&id);
             self.absent_schedulers.remove(&id);
         }
@@ -104,7 +142,7 @@ impl Cluster {
     pub fn set_agents(&mut self, agents: &[Agent]) {
         // This uses the previous list, which has given the events of a returning agent time to
         // arrive. Otherwise most failovers would cost the new leader a snapshot for each list.
-        self.is_snapshot_due = self.replicas.values().any(|replica| {
+        self.has_overdue_task = self.replicas.values().any(|replica| {
             replica.is_carried_over && !self.recovering_agents.contains(&replica.agent_id)
         });
 
@@ -123,25 +161,19 @@ impl Cluster {
         let recovering = state.get_agents.recovered_agents.iter();
         self.recovering_agents = recovering.map(|info| info.id.value.clone()).collect();
         self.has_snapshot = true;
-        self.is_snapshot_due = false;
+        (self.has_overdue_task, self.has_suspicion) = (false, false);
 
-        self.replicas.retain(|_, replica| {
-            replica.is_carried_over = true;
-            self.recovering_agents.contains(&replica.agent_id)
-        });
+        self.replace_tasks(state);
         self.ips.retain(|id, _| self.recovering_agents.contains(id));
-        let carried: HashSet<_> = self.replicas.keys().map(|key| &key.framework_id).collect();
-        self.framework_names.retain(|id, _| carried.contains(id));
-        self.absent_schedulers.retain(|id| carried.contains(id));
+        let in_use: HashSet<_> = self.replicas.keys().map(|key| &key.framework_id).collect();
+        self.framework_names.retain(|id, _| in_use.contains(id));
+        self.absent_schedulers.retain(|id| in_use.contains(id));
 
         for agent in &state.get_agents.agents {
             self.set_ip(&agent.agent_info.id.value, &agent.pid);
         }
         for framework in &state.get_frameworks.frameworks {
             self.add_framework(framework);
-        }
-        for task in &state.get_tasks.tasks {
-            self.add_task(task);
         }
     }
 
@@ -162,24 +194,6 @@ impl Cluster {
             _ => self.absent_schedulers.remove(&id),
         };
         self.framework_names.insert(id, name);
-    }
-
-    fn add_task(&mut self, task: &events::Task) {
-        let key = TaskKey::new(&task.framework_id, &task.task_id);
-        match Replica::new(task) {
-            Some(replica) => self.replicas.insert(key, replica),
-            None => self.replicas.remove(&key),
-        };
-    }
-
-    fn update_task(&mut self, update: &events::TaskUpdated) {
-        let key = TaskKey::new(&update.framework_id, &update.status.task_id);
-        if let Some(replica) = self.replicas.get_mut(&key) {
-            replica.update(update);
-            if replica.has_ended() {
-                self.replicas.remove(&key);
-            }
-        }
     }
 }
 

@@ -25,6 +25,13 @@ impl Event {
     }
 }
 
+/// The response to GET_EXECUTORS. No event describes an executor.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct ExecutorList {
+    pub(crate) get_executors: Executors,
+}
+
 /// Declares messages whose fields may all be absent.
 macro_rules! messages {
     ($($name:ident { $($field:ident: $type:ty),+ })+) => {$(
@@ -40,7 +47,9 @@ messages! {
     Id { value: String }
 
     Subscribed { get_state: State }
-    State { get_tasks: Tasks, get_frameworks: Frameworks, get_agents: Agents }
+    State {
+        get_tasks: Tasks, get_executors: Executors, get_frameworks: Frameworks, get_agents: Agents
+    }
 
     AgentAdded { agent: Agent }
     Agents { agents: Vec<Agent>, recovered_agents: Vec<AgentInfo> }
@@ -52,20 +61,25 @@ messages! {
     Framework { framework_info: FrameworkInfo, connected: Option<bool> }
     FrameworkInfo { id: Id, name: String }
 
+    Executors { executors: Vec<Executor> }
+    Executor { executor_info: ExecutorInfo, agent_id: Id }
+    ExecutorInfo { executor_id: Id, framework_id: Id, resources: Vec<Resource> }
+
     TaskAdded { task: Task }
     TaskUpdated { framework_id: Id, status: Update, state: String }
-    Update { task_id: Id, state: String, healthy: Option<bool> }
+    Update { task_id: Id, state: String, reason: String, healthy: Option<bool> }
     Tasks { tasks: Vec<Task> }
     Task {
         task_id: Id, name: String, framework_id: Id, agent_id: Id, state: String,
         statuses: Vec<Status>, health_check: Option<serde::de::IgnoredAny>, labels: Labels,
-        resources: Vec<Resource>, discovery: Discovery, container: Container
+        resources: Vec<Resource>, discovery: Discovery, container: Container, executor_id: Option<Id>
     }
     Status { state: String, healthy: Option<bool> }
     Labels { labels: Vec<Label> }
     Label { key: String, value: String }
 
-    Resource { name: String, allocation_info: Allocation, ranges: Ranges }
+    Resource { name: String, allocation_info: Allocation, ranges: Ranges, disk: Disk }
+    Disk { persistence: Option<serde::de::IgnoredAny> }
     Allocation { role: String }
     Ranges { range: Vec<Range> }
     Range { begin: Number, end: Number }

@@ -4,7 +4,9 @@
 //!   the operator's file ──► routes ───────────────┐
 //!                                                 ▼
 //!   the master's events ──► Cluster ──────► selection ──► haproxy: a configuration, or commands
-//!   and list of agents
+//!   and list of agents                            │             │
+//!                                                 ▼             ▼ its log
+//!                                               status       metrics
 //! ```
 //!
 //! * [`routes`] reads the file. Nothing is served without a route.
@@ -12,15 +14,18 @@
 //! * [`selection`] decides which of them are the servers of a route.
 //! * [`haproxy`] writes the text for HAProxy. Its only input from the cluster is a set of socket
 //!   addresses, so no text of a task can become HAProxy's syntax.
+//! * [`status`] and [`metrics`] write what the proxy tells an operator and Prometheus.
 //!
 //! Upstream: none.
 
 mod cluster;
 pub mod events;
 pub mod haproxy;
+pub mod metrics;
 mod ports;
 mod replica;
 pub mod routes;
 pub mod selection;
+pub mod status;
 
-pub use cluster::{Agent, AgentState, Cluster};
+pub use cluster::{Agent, AgentState, Cluster, Moment};

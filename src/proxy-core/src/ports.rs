@@ -11,6 +11,8 @@ pub(crate) struct Ports {
     held: Vec<RangeInclusive<u16>>,
     /// From its `DiscoveryInfo`, and then from its container's port mappings.
     declared: Vec<Declared>,
+    /// Those of the declared ports that its executor holds, as in a pod of Marathon.
+    borrowed: Vec<u16>,
 }
 
 #[derive(Default)]
@@ -23,20 +25,53 @@ struct Declared {
 
 impl Ports {
     pub fn of(task: &events::Task) -> Self {
-        let resources = task.resources.iter().filter(|one| one.name == "ports");
-        let ranges = resources.flat_map(|one| &one.ranges.range);
         Self {
-            held: ranges.filter_map(valid_part).collect(),
+            held: ranges(&task.resources),
             declared: declared(task),
+            borrowed: Vec::new(),
         }
     }
 
+    pub fn borrow_from(&mut self, executor: &[events::Resource]) {
+        let held = ranges(executor);
+        let is_held = |port: &u16| held.iter().any(|range| range.contains(port));
+        self.borrowed = self.only_declared().filter(is_held).collect();
+    }
+
+    pub fn borrow_like(&mut self, other: &Self) {
+        self.borrowed.clone_from(&other.borrowed);
+    }
+
+    /// The ports that the task declares, but does not have among its own resources.
+    pub fn only_declared(&self) -> impl Iterator<Item = u16> {
+        let numbers = self.declared.iter().map(|one| one.number);
+        let ports = numbers.filter_map(|number| u16::try_from(number).ok());
+        ports.filter(|port| *port != 0 && !self.holds_itself(*port))
+    }
+
     pub fn is_empty(&self) -> bool {
-        self.held.is_empty()
+        self.held.is_empty() && self.borrowed.is_empty()
     }
 
     pub fn holds(&self, port: u16) -> bool {
+        self.holds_itself(port) || self.borrowed.contains(&port)
+    }
+
+    fn holds_itself(&self, port: u16) -> bool {
         self.held.iter().any(|range| range.contains(&port))
+    }
+
+    /// Whether both tasks have one port among their own resources.
+    pub fn overlap(&self, other: &Self) -> bool {
+        let meets = |own: &RangeInclusive<u16>| {
+            let mut ranges = other.held.iter();
+            ranges.any(|range| own.start() <= range.end() && range.start() <= own.end())
+        };
+        self.held.iter().any(meets)
+    }
+
+    pub fn borrows_one_of(&self, other: &Self) -> bool {
+        self.borrowed.iter().any(|port| other.holds(*port))
     }
 
     /// `None` if the task has no such port for TCP.
@@ -63,6 +98,12 @@ impl Ports {
         let held = self.held.iter().cloned().flatten();
         held.filter(move |port| !is_declared(*port))
     }
+}
+
+fn ranges(resources: &[events::Resource]) -> Vec<RangeInclusive<u16>> {
+    let ports = resources.iter().filter(|one| one.name == "ports");
+    let ranges = ports.flat_map(|one| &one.ranges.range);
+    ranges.filter_map(valid_part).collect()
 }
 
 /// Marathon lists a port once for each protocol, and it still has one position.

@@ -4,6 +4,7 @@ import contextlib
 import copy
 import dataclasses
 import http.client
+import json
 import re
 import shutil
 import socket
@@ -35,7 +36,8 @@ def ports(count: int = 6) -> str:
 
 def route(listen: str, service: str, role: str = "*", **more: Any) -> str:
     keys = {"listen": listen, "role": role, "service": service} | more
-    return "[[route]]\n" + "".join(f"{key} = {value!r}\n" for key, value in keys.items())
+    lines = (f"{key.replace('_', '-')} = {json.dumps(value)}\n" for key, value in keys.items())
+    return "[[route]]\n" + "".join(lines)
 
 
 @contextlib.contextmanager
@@ -102,12 +104,17 @@ class Client:
 
 
 class LoadBalancer:
-    """Its first route leads from `address` to the service. `more` has further routes."""
+    """Its first route leads from `address` to the service. `more` has further routes.
 
-    def __init__(self, mesos: Mesos, service: str, more: str = "", **keys: Any) -> None:
+    `top` precedes the routes.
+    """
+
+    def __init__(
+        self, mesos: Mesos, service: str, more: str = "", top: str = "", **keys: Any
+    ) -> None:
         self.mesos, self.host = mesos, keys.get("host")
         self.address = f"127.0.0.1:{free_port(keep=True)}"
-        self.routes = route(self.address, service, **keys) + more
+        self.routes = top + route(self.address, service, **keys) + more
 
     def __enter__(self) -> "LoadBalancer":
         with contextlib.ExitStack() as stack:
@@ -141,6 +148,10 @@ class LoadBalancer:
                 connection.sendall(f"{command}\n".encode())
                 return connection.makefile().read()
         return ""
+
+    def process_count(self) -> int:
+        """HAProxy's processes that the proxy still updates."""
+        return len(list(self.directory.glob("*/*.sock")))
 
     def haproxy_pid(self) -> int:
         (pid,) = re.findall(r"(?m)^Pid: (\d+)", self._ask("show info"))

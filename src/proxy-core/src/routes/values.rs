@@ -163,7 +163,7 @@ impl fmt::Display for PathPrefix {
 
 impl Redirect {
     /// What follows the host name in the new URL.
-    pub fn port_suffix(self) -> Option<String> {
+    pub(crate) fn port_suffix(self) -> Option<String> {
         self.0.map(|port| match port {
             HTTPS_PORT => String::new(),
             port => format!(":{port}"),

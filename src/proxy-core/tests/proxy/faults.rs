@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 
-use proxy_core::selection::{Servers, select};
+use proxy_core::selection::Servers;
 use proxy_core::{AgentState, Cluster};
 use serde_json::{Value, json};
 
 use crate::Random;
-use crate::master::{added, listed, registered, route, send, snapshot, task, updated, with};
+use crate::master::{added, listed, registered, selection, send, snapshot, task, updated, with};
 
 const AGENTS: [usize; 3] = [1, 2, 3];
 
@@ -90,7 +90,7 @@ impl World {
     }
 
     fn servers(&self) -> Servers {
-        select(&self.cluster, &[route("")]).remove(0).servers
+        selection(&self.cluster, "").servers
     }
 
     /// What holds whenever the proxy has received all events.

@@ -2,9 +2,13 @@
 
 mod faults;
 mod master;
+mod pods;
+mod reuse;
 mod routes;
 mod selection;
 mod slots;
+mod status;
+mod unreachable;
 
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};

@@ -1,5 +1,5 @@
-use proxy_core::haproxy::configuration;
-use proxy_core::routes::parse;
+use proxy_core::haproxy::{self, Features};
+use proxy_core::routes::{File, parse};
 use proxy_core::selection::Servers;
 
 use crate::Random;
@@ -10,6 +10,14 @@ const SERVICE: &str = "role = 'shop'\nservice = 'web'\n";
 fn file(routes: &[&str]) -> String {
     let route = |keys: &&str| format!("[[route]]\n{keys}\n{SERVICE}");
     routes.iter().map(route).collect()
+}
+
+fn configuration(file: &File) -> String {
+    let servers = vec![Servers::new(); file.routes.len()];
+    let features = Features {
+        has_idle_close: true,
+    };
+    haproxy::configuration(file, &servers, features, "/tls").0
 }
 
 #[test]
@@ -81,18 +89,34 @@ fn routes_share_a_port_by_host_or_by_address() {
         "listen = '10.0.0.1:81'",
         "listen = '[::1]:81'",
     ]);
-    let text = configuration(&parse(&text).unwrap().routes, &vec![Servers::new(); 4]);
+    let text = configuration(&parse(&text).unwrap());
     let binds = text.lines().filter_map(|one| one.strip_prefix("    bind "));
     let expected = ["0.0.0.0:80", "10.0.0.1:81", "::1:81 v6only"];
     assert_eq!(Vec::from_iter(binds), expected);
 }
 
 #[test]
+fn the_most_specific_host_is_tried_first_and_then_the_longest_path() {
+    let keys = [
+        "'*'",
+        "'*.a'",
+        "'b.a'",
+        "'b.a'\npath = '/x'",
+        "'b.a'\npath = '/x/y'",
+    ];
+    let routes = keys.map(|keys| format!("listen = 80\nhost = {keys}"));
+    let text = configuration(&parse(&file(&routes.each_ref().map(String::as_str))).unwrap());
+    let rules = text
+        .lines()
+        .filter_map(|line| line.strip_prefix("    use_backend route"));
+    assert_eq!(String::from_iter(rules.map(|rule| &rule[..1])), "54321");
+}
+
+#[test]
 fn a_damaged_file_is_refused_or_adds_no_word_to_the_configuration() {
-    let whole = file(&["listen = 80\nhost = \"shop.example.com\"\nport = \"http\""]);
+    let whole = file(&["listen = 80\nhost = \"shop.example.com\"\npath = \"/api/v1\""]);
     let words = |text: &str| {
-        let routes = parse(text).ok()?.routes;
-        let text = configuration(&routes, &[Servers::new()]);
+        let text = configuration(&parse(text).ok()?).replace("regsub(:[0-9]*$,)", "");
         assert!(!text.contains(['$', '"', '\'', '\\', '#']), "{text}");
         Some(text.split_whitespace().count())
     };
@@ -109,8 +133,9 @@ fn a_damaged_file_is_refused_or_adds_no_word_to_the_configuration() {
             text.insert_str(offset, random.pick(&insertions));
         }
 
-        // A route whose `host` has become a comment is a route for TCP.
-        if let Some(count) = words(&text).filter(|_| text.contains("\nhost")) {
+        // A route whose `host` or `path` has become a comment is another kind of route.
+        let has_keys = text.contains("\nhost") && text.contains("\npath");
+        if let Some(count) = words(&text).filter(|_| has_keys) {
             assert_eq!(Some(count), expected, "seed {seed}: {text}");
             accepted += 1;
         }

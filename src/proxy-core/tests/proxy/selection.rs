@@ -1,35 +1,27 @@
+use proxy_core::haproxy::{Check, Checks};
 use proxy_core::selection::{Problem, select};
 use proxy_core::{AgentState, Cluster};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::master::{added, framework, listed, route, send, snapshot, task, updated, with};
-
-fn cluster(tasks: &[Value]) -> Cluster {
-    let mut cluster = Cluster::default();
-    send(&mut cluster, &snapshot(tasks, &[1, 2], &[]));
-    cluster
-}
+use crate::master::{
+    added, cluster, framework, launch, listed, route, scheduler, selection, send, servers,
+    snapshot, task, updated, with,
+};
 
 fn two_replicas() -> Cluster {
     cluster(&[task("a", 1, &[31000]), task("b", 2, &[31000])])
 }
 
-fn servers(cluster: &Cluster, keys: &str) -> Vec<String> {
-    let selection = select(cluster, &[route(keys)]).remove(0);
-    selection.servers.iter().map(ToString::to_string).collect()
-}
-
 fn problem(cluster: &Cluster, keys: &str) -> Option<Problem> {
-    select(cluster, &[route(keys)]).remove(0).problem
+    selection(cluster, keys).problem
 }
 
 #[test]
-fn a_replica_is_a_server_only_while_it_passes_its_check() {
+fn a_replica_is_a_server_only_once_it_has_passed_its_check() {
     let staging = json!({"state": "TASK_STAGING", "statuses": []});
     let mut cluster = cluster(&[with(task("a", 1, &[31000]), staging)]);
     for (state, healthy, count) in [
         ("TASK_RUNNING", None, 0),
-        ("TASK_RUNNING", Some(true), 1),
         ("TASK_RUNNING", Some(false), 0),
         ("TASK_RUNNING", Some(true), 1),
         ("TASK_OF_A_FORK", None, 0),
@@ -167,24 +159,63 @@ fn a_kept_server_goes_when_a_new_agent_on_its_machine_reuses_the_port() {
 }
 
 #[test]
-fn a_failed_check_is_old_news_while_the_scheduler_is_away() {
+fn a_replica_that_was_healthy_is_the_last_resort_after_a_failed_check() {
     let mut cluster = two_replicas();
-    let connect = |cluster: &mut Cluster, is_connected: bool| {
-        let changed = with(
-            framework("F1", "marathon"),
-            json!({"connected": is_connected}),
-        );
-        send(
-            cluster,
-            &json!({"framework_updated": {"framework": changed}}),
-        );
-    };
-    connect(&mut cluster, false);
     send(&mut cluster, &updated("a", "TASK_RUNNING", Some(false)));
     assert_eq!(servers(&cluster, ""), ["10.0.0.2:31000"]);
 
-    send(&mut cluster, &updated("b", "TASK_FAILED", None));
+    // The master keeps only the last status TASK_RUNNING.
+    let failing = json!({"statuses": [{"state": "TASK_RUNNING", "healthy": false}]});
+    let tasks = [with(task("a", 1, &[31000]), failing)];
+    send(&mut cluster, &snapshot(&tasks, &[1, 2], &[]));
     assert_eq!(servers(&cluster, ""), ["10.0.0.1:31000"]);
-    connect(&mut cluster, true);
+    assert_eq!(problem(&cluster, ""), Some(Problem::LastResort));
+}
+
+#[test]
+fn a_failed_first_check_is_old_news_only_while_the_scheduler_is_away() {
+    let failing = json!({"statuses": [{"state": "TASK_RUNNING", "healthy": false}]});
+    let mut cluster = cluster(&[with(task("a", 1, &[31000]), failing)]);
+    send(&mut cluster, &scheduler(false));
+    assert_eq!(servers(&cluster, ""), ["10.0.0.1:31000"]);
+    send(&mut cluster, &scheduler(true));
     assert_eq!(problem(&cluster, ""), Some(Problem::NoneHealthy));
+}
+
+#[test]
+fn a_server_that_is_down_does_not_displace_the_last_resort() {
+    let mut cluster = two_replicas();
+    send(&mut cluster, &updated("a", "TASK_KILLING", None));
+    for (check, count) in [
+        (Check::Passed, 1),
+        (Check::Refused, 2),
+        (Check::Unanswered, 2),
+    ] {
+        let checks = Checks([("10.0.0.2:31000".parse().unwrap(), check)].into());
+        let selection = select(&cluster, &[route("")], &checks).remove(0);
+        assert_eq!(selection.servers.len(), count, "{check:?}");
+    }
+}
+
+#[test]
+fn a_task_whose_port_was_taken_does_not_return_when_the_taker_goes() {
+    let mut cluster = two_replicas();
+    let [staging, _] = launch(with(task("c", 1, &[31000]), json!({"name": "payroll"})));
+    for event in [staging, updated("c", "TASK_UNREACHABLE", None)] {
+        send(&mut cluster, &event);
+        assert_eq!(servers(&cluster, ""), ["10.0.0.2:31000"]);
+    }
+}
+
+#[test]
+fn a_server_that_has_refused_returns_only_when_a_master_lists_it() {
+    let mut cluster = cluster(&[task("a", 1, &[31000, 31001])]);
+    cluster.note_refusal("10.0.0.1:31000".parse().unwrap());
+    assert_eq!(servers(&cluster, "port = 1"), ["10.0.0.1:31001"]);
+    assert!(cluster.needs_snapshot());
+
+    send(&mut cluster, &snapshot(&[], &[], &[1]));
+    assert!(servers(&cluster, "").is_empty());
+    send(&mut cluster, &added(task("a", 1, &[31000, 31001])));
+    assert_eq!(servers(&cluster, ""), ["10.0.0.1:31000"]);
 }

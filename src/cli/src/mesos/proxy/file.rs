@@ -1,19 +1,26 @@
 //! Reads the operator's files. That happens only at a start or a reload, so a file that is being
 //! edited cannot break a later restart of HAProxy.
 
+use std::collections::HashMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use proxy_core::routes::{self, Route};
+use proxy_core::routes::{self, File};
 
+use super::certificate::Certificate;
 use crate::mesos::Failure;
 
+#[derive(PartialEq)]
 pub struct Setup {
-    pub routes: Vec<Route>,
+    pub file: File,
+    /// By the position of their route.
+    pub certificates: HashMap<usize, Certificate>,
+    pub warnings: Vec<String>,
     pub included: Option<Included>,
 }
 
 /// The operator's own sections for HAProxy.
+#[derive(PartialEq)]
 pub struct Included {
     pub path: PathBuf,
     pub text: String,
@@ -28,11 +35,22 @@ impl Setup {
         })?;
 
         let directory = path.parent().unwrap_or(path);
-        let included = file
-            .include
-            .map(|name| Included::load(directory.join(name)));
+        let (mut certificates, mut warnings) = (HashMap::new(), Vec::new());
+        for (index, route) in file.routes.iter().enumerate() {
+            if let (Some(name), Some(host)) = (&route.certificate, &route.host) {
+                let key = directory.join(route.private_key.as_ref().unwrap_or(name));
+                let certificate = Certificate::load(directory.join(name), &key)?;
+                let warning = certificate.warning(host);
+                warnings.extend(warning.filter(|text| !warnings.contains(text)));
+                certificates.insert(index, certificate);
+            }
+        }
+
+        let included = (file.include.as_ref()).map(|name| Included::load(directory.join(name)));
         Ok(Self {
-            routes: file.routes,
+            file,
+            certificates,
+            warnings,
             included: included.transpose()?,
         })
     }
@@ -46,7 +64,7 @@ impl Included {
     }
 }
 
-fn read(path: &Path) -> Result<String, Failure> {
+pub fn read(path: &Path) -> Result<String, Failure> {
     let bytes = fs::read(path).map_err(|error| Failure::of_file(path, &error))?;
     stout::text::decode(&bytes).map_err(|error| at(path, error.line, error.cause))
 }

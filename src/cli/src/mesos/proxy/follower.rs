@@ -13,6 +13,7 @@ use proxy_core::{AgentState, Cluster};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::board::Board;
 use crate::mesos::client::{CONNECT_TIMEOUT, LARGEST_RESPONSE, Read, Server};
 use crate::mesos::commands::events::LONGEST_SILENCE;
 use crate::mesos::run::Log;
@@ -24,6 +25,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The stream has no event if a task ends while an earlier status waits for its scheduler's
 /// acknowledgement. A new subscription shows that.
 const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(60);
+/// How soon a need for the executors or for a snapshot is noticed.
+const NEEDS_INTERVAL: Duration = Duration::from_millis(100);
+const SHORTEST_SUBSCRIPTION: Duration = Duration::from_secs(1);
+/// A large read is repeated only after this multiple of its duration, so that a stream of
+/// launches cannot keep the master busy.
+const READ_SPACING: u32 = 4;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the log repeats a failure that lasts.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(60);
@@ -31,6 +38,7 @@ const REMINDER_INTERVAL: Duration = Duration::from_secs(60);
 struct Follower<'a> {
     settings: Settings,
     cluster: &'a watch::Sender<Cluster>,
+    board: &'a Board,
     /// The ID of the leader that was found last. One master can have several addresses.
     leader: &'a RefCell<Option<String>>,
     /// The leader that the log has named, unless a failure has followed.
@@ -53,10 +61,12 @@ struct Warning(Option<(String, Instant)>);
 pub async fn follow(
     settings: Settings,
     cluster: &watch::Sender<Cluster>,
+    board: &Board,
 ) -> Result<Infallible, Failure> {
     let mut follower = Follower {
         settings,
         cluster,
+        board,
         leader: &RefCell::default(),
         announced: None,
         stream_warning: Warning::default(),
@@ -67,6 +77,7 @@ pub async fn follow(
             continue;
         };
 
+        board.note_silence();
         let may_pass = failure.kind == Kind::Unreachable && !failure.is_tls_refusal();
         let consequence = match cluster.borrow().is_known() {
             true => "The servers stay as they are until a master answers",
@@ -103,6 +114,7 @@ impl Follower<'_> {
         let id = leader_id(master).await?;
         self.leader.replace(Some(id.clone()));
 
+        let started = Instant::now();
         let mut stream = Stream {
             master,
             response: master.subscribe().await?,
@@ -115,6 +127,8 @@ impl Follower<'_> {
             return Err(master.malformed("its first event is not SUBSCRIBED"));
         }
         cluster.send_modify(|cluster| cluster.apply(snapshot));
+        let pause = SHORTEST_SUBSCRIPTION.max(started.elapsed() * READ_SPACING);
+        self.board.note_answer(master.address());
         self.stream_warning = Warning::default();
         if self.announced.replace(id.clone()) != Some(id) {
             Log::default().line(&format!("Following the master at {}", master.address()));
@@ -122,14 +136,15 @@ impl Follower<'_> {
 
         tokio::select! {
             Err(failure) = stream.apply_to(cluster) => Err(failure),
-            () = self.poll_agents(master) => Ok(()),
+            never = self.poll_agents(master) => match never {},
+            never = read_executors(master, cluster) => match never {},
+            () = wait_for_doubt(cluster, pause) => Ok(()),
             () = sleep(SNAPSHOT_INTERVAL) => Ok(()),
         }
     }
 
-    /// Returns when a new subscription is needed. A failure does not end the stream, whose events
-    /// matter more.
-    async fn poll_agents(&mut self, master: &Server) {
+    /// A failure does not end the stream, whose events matter more.
+    async fn poll_agents(&mut self, master: &Server) -> Infallible {
         // Only once for each subscription, because Apache Mesos has them only in its registry.
         if self.cluster.borrow().has_carried_over_tasks() {
             match read_gone_agents(master).await {
@@ -141,15 +156,20 @@ impl Follower<'_> {
             }
         }
 
-        while !self.cluster.borrow().needs_snapshot() {
-            sleep(POLL_INTERVAL).await;
-            match read_agents(master).await {
+        loop {
+            let agents = read_agents(master).await;
+            match &agents {
+                Err(failure) if failure.kind == Kind::Unreachable => self.board.note_silence(),
+                _ => self.board.note_answer(master.address()),
+            }
+            match agents {
                 Ok(agents) => (self.cluster).send_modify(|cluster| cluster.set_agents(&agents)),
                 Err(failure) => {
                     let failure = failure.and("The agents' states may be out of date");
                     self.agents_warning.log(&failure);
                 }
             }
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -174,6 +194,37 @@ impl Stream<'_> {
         loop {
             let event = self.next().await?;
             cluster.send_modify(|cluster| cluster.apply(event));
+        }
+    }
+}
+
+/// Returns when only a new subscription can tell whether a task still runs.
+async fn wait_for_doubt(cluster: &watch::Sender<Cluster>, pause: Duration) {
+    sleep(pause).await;
+    while !cluster.borrow().needs_snapshot() {
+        sleep(NEEDS_INTERVAL).await;
+    }
+}
+
+/// Reads the executors whenever a new task's ports may be with its executor.
+async fn read_executors(master: &Server, cluster: &watch::Sender<Cluster>) -> Infallible {
+    let mut warning = Warning::default();
+    loop {
+        sleep(NEEDS_INTERVAL).await;
+        if !cluster.borrow().needs_executors() {
+            continue;
+        }
+
+        let (asked, started) = (cluster.borrow().now(), Instant::now());
+        match master.query(Read::GetExecutors).await {
+            Ok(list) => {
+                cluster.send_modify(|cluster| cluster.set_executors(asked, &list));
+                sleep(started.elapsed() * READ_SPACING).await;
+            }
+            Err(failure) => {
+                warning.log(&failure.and("New pods are not served yet"));
+                sleep(POLL_INTERVAL).await;
+            }
         }
     }
 }

@@ -1,133 +1,212 @@
 //! Runs HAProxy as a child process, and gives it its servers.
 //!
 //! A new configuration needs a new process, which inherits the listening sockets of the current
-//! one. The current process is told to finish its connections only once the new one answers, so a
-//! configuration that fails changes nothing.
+//! one. The current process is retired only once the new one answers, so a configuration that fails
+//! changes nothing.
+//!
+//! ```text
+//!   current ──its successor answers──► retired ──its last connection ends──► told to exit
+//! ```
+//!
+//! A retired process still gets each change of its servers. A connection that a client has kept
+//! open can bring it one more request, which must not reach the next holder of an old port.
+
+mod files;
+mod output;
+mod socket;
 
 use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::path::PathBuf;
+use std::process::{Output, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
-use std::{env, fs};
+use std::{env, fs, mem};
 
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use proxy_core::haproxy::{PREAMBLE, SHOW_SLOTS, SOCKET_VARIABLE, Slots, configuration};
-use proxy_core::selection::Servers;
-use tempfile::TempDir;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::UnixStream;
-use tokio::process::{Child, ChildStderr, Command};
-use tokio::time::{sleep, timeout};
+use proxy_core::haproxy::{Features, IDLE_CLOSE_TEST, SOCKET_VARIABLE, Slots, close_port};
+use proxy_core::routes::{Route, overlap};
+use proxy_core::selection::{Plan, Servers};
+use tokio::process::{Child, Command};
+use tokio::time::{Instant, sleep, timeout};
 
+use self::files::Files;
+use self::socket::{POLL_INTERVAL, RESPONSE_TIMEOUT, Socket, in_time};
+use super::board::Board;
 use super::file::Setup;
 use crate::mesos::Failure;
 use crate::mesos::run::Log;
 
-/// For a check, a start or a command.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// For open connections when the proxy stops. The ports are closed meanwhile.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
-const START_POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// A line must fit into HAProxy's buffer of 16 KiB.
-const COMMANDS_PER_LINE: usize = 50;
-const MOST_MESSAGE_BYTES: u64 = 64 << 10;
-const INCLUDED_COPY: &str = "included.cfg";
+/// For the update of a retired process, which must not hold up that of the current one.
+const BRIEF_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub struct Haproxy {
-    /// Only its owner can enter it, because the sockets in it control HAProxy.
-    directory: TempDir,
+    files: Files,
+    board: Arc<Board>,
     current: Option<Process>,
-    /// Earlier processes that still have connections.
-    finishing: Vec<Child>,
+    retired: Vec<Process>,
+    exiting: Vec<Child>,
     starts: u64,
 }
 
 struct Process {
     child: Child,
-    socket: PathBuf,
+    socket: Socket,
+    routes: Vec<Route>,
+    /// It has given up a port for a successor that did not start.
+    lacks_port: bool,
+    /// Its former servers that still had connections at its last update.
+    lingering: Servers,
+    dropped_lines: u64,
+    failing_since: Option<Instant>,
 }
 
 impl Haproxy {
-    pub fn new() -> Result<Self, Failure> {
-        let mut builder = tempfile::Builder::new();
-        let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
-        let directory = builder
-            .prefix("mesos-proxy-")
-            .permissions(private)
-            .tempdir();
+    pub fn new(board: Arc<Board>) -> Result<Self, Failure> {
         Ok(Self {
-            directory: directory.map_err(|error| Failure::of_file(&env::temp_dir(), &error))?,
+            files: Files::new()?,
+            board,
             current: None,
-            finishing: Vec::new(),
+            retired: Vec::new(),
+            exiting: Vec::new(),
             starts: 0,
         })
     }
 
-    /// Makes HAProxy run with these servers, and returns what it then reports.
-    pub async fn update(&mut self, setup: &Setup, servers: &[Servers]) -> Result<Slots, Failure> {
-        (self.finishing).retain_mut(|child| matches!(child.try_wait(), Ok(None)));
-        self.forget_exited_process();
+    /// Those of all processes.
+    pub fn routes(&self) -> impl Iterator<Item = &Route> {
+        self.processes().flat_map(|process| &process.routes)
+    }
 
-        if let Some(process) = &self.current {
-            match process.set_servers(servers).await {
-                Ok(Some(slots)) => return Ok(slots),
-                Ok(None) => {}
-                Err(error) => {
-                    Log::default().line(&format!("Replacing HAProxy, which has failed: {error}"));
-                }
-            }
-        }
-        self.replace(setup, servers).await
+    /// The former servers that still have connections.
+    pub fn lingering(&self) -> Servers {
+        let servers = self.processes().flat_map(|process| &process.lingering);
+        servers.copied().collect()
+    }
+
+    /// Gives each process the plan's servers, and returns what the current one then reports.
+    pub async fn update(&mut self, setup: &Setup, plan: &Plan) -> Result<Slots, Failure> {
+        (self.exiting).retain_mut(|child| matches!(child.try_wait(), Ok(None)));
+        let slots = match self.update_current(plan).await {
+            Some(slots) => slots,
+            None => self.replace(setup, plan).await?,
+        };
+        self.update_retired(plan).await;
+        Ok(slots)
     }
 
     /// Checks a configuration, and starts a process with it.
-    pub async fn replace(&mut self, setup: &Setup, servers: &[Servers]) -> Result<Slots, Failure> {
+    pub async fn replace(&mut self, setup: &Setup, plan: &Plan) -> Result<Slots, Failure> {
+        let routes = &setup.file.routes;
+        let servers = Vec::from_iter(plan.of(routes).into_iter().map(|one| one.servers));
         self.starts += 1;
-        self.check(setup, servers).await?;
+        let files = self.check(setup, &servers).await?;
 
-        let mut command = self.command();
+        let mut command = self.command(&files);
         // It stays a child, even if the included sections say `daemon`.
         command.arg("-db");
         self.forget_exited_process();
-        if let Some(current) = &self.current {
-            command.arg("-x").arg(&current.socket);
+        if let Some(current) = &mut self.current {
+            current.make_room(routes).await.map_err(start_failure)?;
+            command.arg("-x").arg(&current.socket.0);
         }
 
+        let in_use = Vec::from_iter(routes.iter().chain(self.routes()).cloned());
+        self.board.traffic().set_routes(&in_use);
+        let (stderr, messages) = output::open(routes, self.board.clone()).map_err(start_failure)?;
         let mut process = Process {
-            child: command.spawn().map_err(start_failure)?,
-            socket: self.socket(),
+            child: command.stderr(stderr).spawn().map_err(start_failure)?,
+            socket: Socket(self.socket()),
+            routes: routes.clone(),
+            lacks_port: false,
+            lingering: Servers::new(),
+            dropped_lines: 0,
+            failing_since: None,
         };
-        let messages = tokio::spawn(first_messages(process.child.stderr.take()));
-        let Some(slots) = in_time(process.wait_for_start())
-            .await
-            .map_err(start_failure)?
-        else {
+        // It has a copy of the pipe's end, and the messages are complete only once that is closed.
+        drop(command);
+
+        let started = in_time(process.wait_for_start()).await;
+        let Some(slots) = started.map_err(start_failure)? else {
             let messages = messages.await.unwrap_or_default();
-            return Err(self.refusal("HAProxy cannot start", &messages, setup));
+            return Err(self.files.refusal("HAProxy cannot start", &messages, setup));
         };
 
-        let previous = self.current.replace(process);
-        self.finishing.extend(previous.map(Process::finish));
+        if let Some(previous) = self.current.replace(process) {
+            match previous.socket.retire().await {
+                Ok(()) => self.retired.push(previous),
+                Err(error) => previous.kill(&error).await,
+            }
+        }
         Ok(slots)
     }
 
     pub async fn check_without_servers(&self, setup: &Setup) -> Result<(), Failure> {
-        let servers = vec![Servers::new(); setup.routes.len()];
-        self.check(setup, &servers).await
+        let servers = vec![Servers::new(); setup.file.routes.len()];
+        self.check(setup, &servers).await.map(drop)
     }
 
     /// What still runs afterwards is killed.
     pub async fn stop(mut self) {
-        let current = self.current.take();
-        self.finishing.extend(current.map(Process::finish));
+        let processes = self.current.into_iter().chain(self.retired);
+        self.exiting.extend(processes.map(Process::finish));
         let exits = async {
-            for child in &mut self.finishing {
+            for child in &mut self.exiting {
                 let _ = child.wait().await;
             }
         };
         let _ = timeout(STOP_TIMEOUT, exits).await;
+    }
+
+    fn processes(&self) -> impl Iterator<Item = &Process> {
+        self.current.iter().chain(&self.retired)
+    }
+
+    /// `None` if a new process is needed.
+    async fn update_current(&mut self, plan: &Plan) -> Option<Slots> {
+        self.forget_exited_process();
+        let process = self.current.as_mut().filter(|one| !one.lacks_port)?;
+        let error = match process.update_if_slots_suffice(plan, &self.board).await {
+            Ok(slots) => return slots,
+            Err(error) => error,
+        };
+
+        // A frozen process keeps its ports, and cannot hand them to its successor. The second
+        // question spares one that was only paused together with the proxy.
+        match timeout(BRIEF_TIMEOUT, process.socket.info()).await {
+            Ok(Ok(_)) => {
+                Log::default().line(&format!("Replacing HAProxy, which has failed: {error}"))
+            }
+            _ => self.current.take()?.kill(&error).await,
+        }
+        None
+    }
+
+    async fn update_retired(&mut self, plan: &Plan) {
+        for mut process in mem::take(&mut self.retired) {
+            if !matches!(process.child.try_wait(), Ok(None)) {
+                continue;
+            }
+
+            let result = timeout(BRIEF_TIMEOUT, process.update_retired(plan, &self.board)).await;
+            match result.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into())) {
+                Ok(0) => self.exiting.push(process.finish()),
+                Ok(_) => {
+                    process.failing_since = None;
+                    self.retired.push(process);
+                }
+                Err(error) => {
+                    let since = process.failing_since.get_or_insert_with(Instant::now);
+                    match since.elapsed() < RESPONSE_TIMEOUT {
+                        true => self.retired.push(process),
+                        false => process.kill(&error).await,
+                    }
+                }
+            }
+        }
     }
 
     fn forget_exited_process(&mut self) {
@@ -137,33 +216,34 @@ impl Haproxy {
         }
     }
 
-    /// Writes the files that [`Self::command`] names.
-    async fn check(&self, setup: &Setup, servers: &[Servers]) -> Result<(), Failure> {
-        let routes = configuration(&setup.routes, servers);
-        let included = setup.included.as_ref().map_or("", |one| &one.text);
-        for (path, text) in self.files().iter().zip([PREAMBLE, included, &routes]) {
-            fs::write(path, text).map_err(|error| Failure::of_file(path, &error))?;
-        }
+    /// Writes the configuration, and returns its files.
+    async fn check(&self, setup: &Setup, servers: &[Servers]) -> Result<Vec<PathBuf>, Failure> {
+        // The package can be upgraded while the proxy runs.
+        let test = [self.files.write("test.cfg", IDLE_CLOSE_TEST)?];
+        let features = Features {
+            has_idle_close: self.try_out(&test).await?.status.success(),
+        };
 
-        let checked = in_time(self.command().arg("-c").output()).await;
-        let output = checked.map_err(start_failure)?;
+        let files = self.files.write_setup(setup, servers, features)?;
+        let output = self.try_out(&files).await?;
         if output.status.success() {
-            return Ok(());
+            return Ok(files);
         }
         let messages = String::from_utf8_lossy(&output.stderr);
-        Err(self.refusal("HAProxy refuses the configuration", &messages, setup))
+        Err((self.files).refusal("HAProxy refuses the configuration", &messages, setup))
     }
 
-    fn files(&self) -> [PathBuf; 3] {
-        ["preamble.cfg", INCLUDED_COPY, "routes.cfg"].map(|name| self.directory.path().join(name))
+    async fn try_out(&self, files: &[PathBuf]) -> Result<Output, Failure> {
+        let output = in_time(self.command(files).arg("-c").output()).await;
+        output.map_err(start_failure)
     }
 
-    /// Each process has its own, so that a command cannot reach one that is finishing.
+    /// Each process has its own.
     fn socket(&self) -> PathBuf {
-        self.directory.path().join(format!("{}.sock", self.starts))
+        self.files.path(&format!("{}.sock", self.starts))
     }
 
-    fn command(&self) -> Command {
+    fn command(&self, files: &[PathBuf]) -> Command {
         // Debian's PATH has /usr/sbin only for root.
         let mut search_path = env::var_os("PATH").unwrap_or_else(|| "/usr/bin".into());
         search_path.push(":/usr/sbin");
@@ -171,10 +251,10 @@ impl Haproxy {
         let mut command = Command::new("haproxy");
         command.env("PATH", search_path);
         command.env(SOCKET_VARIABLE, self.socket());
-        for file in self.files() {
+        for file in files {
             command.arg("-f").arg(file);
         }
-        command.stdin(Stdio::null()).stderr(Stdio::piped());
+        command.stdin(Stdio::null());
 
         // Ctrl-C must not reach it, and it must not outlive the process that updates its servers.
         command.process_group(0).kill_on_drop(true);
@@ -182,59 +262,63 @@ impl Haproxy {
         unsafe { command.pre_exec(|| Ok(set_pdeathsig(Signal::SIGKILL)?)) };
         command
     }
-
-    /// HAProxy's alerts, in which the included file has the operator's name for it.
-    fn refusal(&self, title: &str, messages: &str, setup: &Setup) -> Failure {
-        let lines = messages
-            .lines()
-            .filter(|line| !line.starts_with("[NOTICE]"));
-        let mut text = lines.fold(format!("{title}:"), |text, line| text + "\n" + line);
-        if let Some(included) = &setup.included {
-            let copy = self.directory.path().join(INCLUDED_COPY);
-            text = text.replace(&*copy.to_string_lossy(), &included.path.to_string_lossy());
-        }
-        Failure::new(text)
-    }
 }
 
 impl Process {
     /// `None` if it exits instead. It answers only once all its ports are open.
     async fn wait_for_start(&mut self) -> io::Result<Option<Slots>> {
         while self.child.try_wait()?.is_none() {
-            if let Ok(slots) = self.slots().await {
+            if let Ok(slots) = self.socket.slots().await {
                 return Ok(Some(slots));
             }
-            sleep(START_POLL_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(None)
     }
 
-    /// `None` if a route has too few slots.
-    async fn set_servers(&self, servers: &[Servers]) -> io::Result<Option<Slots>> {
-        let slots = self.slots().await?;
-        let Some(commands) = slots.commands(servers) else {
-            return Ok(None);
-        };
-        if commands.is_empty() {
-            return Ok(Some(slots));
-        }
+    /// A port cannot be open on all addresses and on one, so a route that moves between them is
+    /// closed until the successor has started.
+    async fn make_room(&mut self, routes: &[Route]) -> io::Result<()> {
+        let own = Servers::from_iter(self.routes.iter().map(|route| route.listen.0));
+        let wanted = Servers::from_iter(routes.iter().map(|route| route.listen.0));
+        let dropped = own.difference(&wanted).copied();
+        let in_the_way = dropped.filter(|old| wanted.iter().any(|new| overlap(*old, *new)));
 
-        let mut responses = String::new();
-        for line in commands.chunks(COMMANDS_PER_LINE) {
-            responses += &in_time(ask(&self.socket, &line.join("; "))).await?;
-        }
-
-        // The responses are sentences that differ between releases, so the result is read back.
-        let slots = self.slots().await?;
-        match slots.commands(servers).is_some_and(|rest| rest.is_empty()) {
-            true => Ok(Some(slots)),
-            false => Err(io::Error::other(outcomes::brief(&responses))),
-        }
+        let commands = Vec::from_iter(in_the_way.map(close_port));
+        self.lacks_port |= !commands.is_empty();
+        self.socket.run(&commands).await.map(drop)
     }
 
-    async fn slots(&self) -> io::Result<Slots> {
-        let response = in_time(ask(&self.socket, SHOW_SLOTS)).await?;
-        Slots::parse(&response).ok_or_else(|| io::Error::other("its list of servers is malformed"))
+    async fn update_if_slots_suffice(
+        &mut self,
+        plan: &Plan,
+        board: &Board,
+    ) -> io::Result<Option<Slots>> {
+        let selections = plan.of(&self.routes);
+        let slots = self.socket.address_slots(&selections).await?;
+        if !slots.suffice_for(&selections) {
+            return Ok(None);
+        }
+        let slots = self.socket.switch(slots, &selections).await?;
+        self.take_stock(&slots, board).await?;
+        Ok(Some(slots))
+    }
+
+    /// Returns the number of its connections. It does without the servers that find no slot.
+    async fn update_retired(&mut self, plan: &Plan, board: &Board) -> io::Result<u64> {
+        let selections = plan.of(&self.routes);
+        let slots = self.socket.address_slots(&selections).await?;
+        let slots = self.socket.switch(slots, &selections).await?;
+        self.take_stock(&slots, board).await
+    }
+
+    /// Returns the number of its connections.
+    async fn take_stock(&mut self, slots: &Slots, board: &Board) -> io::Result<u64> {
+        self.lingering = slots.lingering().collect();
+        let info = self.socket.info().await?;
+        board.traffic().uncounted += info.dropped_lines.saturating_sub(self.dropped_lines);
+        self.dropped_lines = info.dropped_lines;
+        Ok(info.connections)
     }
 
     /// Makes it close its ports, and exit after its last connection.
@@ -242,35 +326,18 @@ impl Process {
         if let Some(pid) = self.child.id() {
             let _ = kill(Pid::from_raw(pid as i32), Signal::SIGUSR1);
         }
-        let _ = fs::remove_file(&self.socket);
+        let _ = fs::remove_file(&self.socket.0);
         self.child
     }
-}
 
-async fn ask(socket: &Path, line: &str) -> io::Result<String> {
-    let mut stream = UnixStream::connect(socket).await?;
-    stream.write_all(format!("{line}\n").as_bytes()).await?;
-    let mut response = String::new();
-    stream.read_to_string(&mut response).await?;
-    Ok(response)
-}
-
-async fn in_time<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    let late = |_| io::Error::other(format!("it does not answer within {RESPONSE_TIMEOUT:?}"));
-    timeout(RESPONSE_TIMEOUT, work).await.map_err(late)?
-}
-
-/// Returns when the process exits. Later messages, about each change of a slot, are discarded.
-async fn first_messages(stderr: Option<ChildStderr>) -> String {
-    let mut first = Vec::new();
-    if let Some(mut stderr) = stderr {
-        let _ = (&mut stderr)
-            .take(MOST_MESSAGE_BYTES)
-            .read_to_end(&mut first)
-            .await;
-        let _ = tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await;
+    /// Its servers can no longer be changed, and could lead to others' tasks.
+    async fn kill(mut self, error: &io::Error) {
+        Log::default().line(&format!(
+            "Killing a process of HAProxy, which has failed: {error}"
+        ));
+        let _ = in_time(self.child.kill()).await;
+        let _ = fs::remove_file(&self.socket.0);
     }
-    String::from_utf8_lossy(&first).into_owned()
 }
 
 fn start_failure(error: io::Error) -> Failure {

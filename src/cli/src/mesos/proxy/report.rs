@@ -3,9 +3,10 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
 
-use proxy_core::haproxy::Slots;
+use proxy_core::haproxy::Checks;
 use proxy_core::routes::Route;
 use proxy_core::selection::{Selection, Servers};
+use proxy_core::status::connection_failure;
 use stout::names::counted;
 
 use crate::mesos::run::Log;
@@ -17,19 +18,33 @@ pub struct Report {
 }
 
 impl Report {
-    pub fn update(&mut self, routes: &[Route], selections: &[Selection], slots: &Slots) {
+    pub fn update(&mut self, routes: &[(Route, Selection)], checks: &Checks) {
         let log = |route: &Route, text: &str| Log::default().line(&format!("{route}: {text}"));
 
         let mut previous = std::mem::take(&mut self.logged);
-        for (index, (route, now)) in routes.iter().zip(selections).enumerate() {
+        for (route, now) in routes {
             let (before, down_before) = previous.remove(route).unwrap_or_default();
-            if before != *now {
+            if (&before.servers, &before.problem) != (&now.servers, &now.problem) {
                 log(route, &change(&before.servers, now));
             }
 
-            let down = slots.down(index);
-            for server in down.difference(&down_before) {
-                log(route, &format!("HAProxy cannot connect to {server}"));
+            for server in now.replaced.difference(&before.replaced) {
+                let text = "is unreachable and has been replaced. Closing its connections";
+                log(route, &format!("{server} {text}"));
+            }
+
+            let mut down = Servers::new();
+            for &server in &now.servers {
+                let Some(cause) = connection_failure(server, checks) else {
+                    continue;
+                };
+                down.insert(server);
+                if !down_before.contains(&server) {
+                    log(
+                        route,
+                        &format!("HAProxy cannot connect to {server}. {cause}"),
+                    );
+                }
             }
             for server in &(&down_before - &down) & &now.servers {
                 log(route, &format!("HAProxy can connect to {server} again"));
