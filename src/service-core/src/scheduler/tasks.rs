@@ -127,6 +127,8 @@ impl Scheduler {
 
         self.report(Report::Relaunching(task.clone()));
         self.tasks.remove(id);
+        // The failed pull is no wait for an offer, so it must not use up the start timeout.
+        self.waits_since = self.now;
 
         // The stored image may be the old build, so it must not justify killing more old replicas.
         self.note_failure(id);

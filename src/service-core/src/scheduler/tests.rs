@@ -68,3 +68,29 @@ fn a_start_timeout_ends_a_wait_for_an_offer_and_spares_a_launched_task() {
         assert!(!effects.iter().any(|one| matches!(one, Effect::Kill(_))));
     }
 }
+
+#[test]
+fn a_slow_pull_that_fails_leaves_the_start_timeout_to_the_stored_image() {
+    let template = Template::new(&Definition::of("--image shop --start-timeout 1m"));
+    let start = Start {
+        tasks: vec![Task {
+            image_source: crate::pulls::ImageSource::Registry,
+            ..Task::new("task", "agent")
+        }],
+        ..Start::default()
+    };
+    let mut scheduler = Scheduler::new(Goal::Once, template.into(), start, 1);
+    let failure = TaskStatus {
+        task_id: TaskId {
+            value: "task".to_owned(),
+        },
+        state: TaskState::TaskFailed.into(),
+        reason: Some(proto::mesos::v1::task_status::Reason::ContainerLaunchFailed.into()),
+        ..TaskStatus::default()
+    };
+    scheduler.handle(Duration::from_secs(90), Input::Update(Box::new(failure)));
+    assert!(!scheduler.is_finished());
+
+    scheduler.handle(Duration::from_secs(150), Input::Tick);
+    assert!(scheduler.is_finished());
+}

@@ -146,8 +146,9 @@ impl Arguments {
 
     /// An entrypoint may drop root's privileges, or be the server. Neither default is safe.
     fn check_entrypoint(&self, job: &Definition, service: &Definition) -> Result<(), Failure> {
+        let has_arguments = service.program().is_none() && !service.command.is_empty();
         match (job.program(), self.no_args) {
-            (Some(_), false) if service.args => Err(Failure::new(format!(
+            (Some(_), false) if service.args || has_arguments => Err(Failure::new(format!(
                 "Service {} passes its command to the image's entrypoint. Add --args to do the \
                  same, or --no-args to run the command without the entrypoint",
                 service.name
@@ -298,6 +299,7 @@ pub mod tests {
             ("--args -- serve", "-- --check", Some("entrypoint")),
             ("--args -- serve", "--no-args -- --check", None),
             ("-- serve", "-- migrate", Some("migrate")),
+            ("-- --serve", "-- migrate", None),
         ] {
             assert_eq!(program(service, line).as_deref(), expected, "{line}");
         }
