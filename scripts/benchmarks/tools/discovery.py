@@ -38,9 +38,8 @@ def usual_cost(load: Generator, master: Daemon, path: str) -> Cost:
     """Tasks start and end between the requests, so that no answer can be used again."""
     costs = []
     for _ in range(REQUESTS):
-        launched = load.command("launch", tasks=10, in_flight=10)["schedulers"]["launched"]
-        load.wait(master, "tasks are launched", lambda now: now["schedulers"]["launched"] > launched)
-        load.finish_launches(master)
+        load.command("launch", tasks=10, in_flight=10)
+        assert load.finish_launches(master)["agents"]["finished"] > 0
         costs.append(request(master, path))
     return Cost(*map(statistics.median, zip(*costs, strict=True)))
 
