@@ -128,8 +128,9 @@ def test_a_query_gives_what_the_cluster_has(watched: list[Any], expression: str)
 def test_the_dashboard_and_the_alerts_ask_for_series_that_exist(watched: list[Any]) -> None:
     panels = json.loads((PACKAGED / "dashboard.json").read_text())["panels"]
     asked = [target["expr"].replace("$job", "mesos").replace("$__rate_interval", "5m") for panel in panels for target in panel["targets"]]
-    # This cluster has no TLS: the suite `certificates` checks that series.
-    for expression in asked + re.findall(r"(?:mesos|process)_(?!tls_)\w+", (PACKAGED / "alerts.yml").read_text()):
+    # This cluster has no TLS and no proxy: the suites `certificates` and `guide_watch` check those series.
+    asked = [expression for expression in asked if "mesos_proxy_" not in expression]
+    for expression in asked + re.findall(r"(?:mesos|process)_(?!tls_|proxy_)\w+", (PACKAGED / "alerts.yml").read_text()):
         eventually(lambda expression=expression: query(watched[2], expression), what=expression)
 
 
@@ -225,6 +226,15 @@ def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
             'mesos_job_next_run_time_seconds{instance="a",service="later"}': "9000 9000 stale",
             'mesos_job_next_run_time_seconds{instance="a",service="known"}': "120 120 stale",
             'mesos_job_next_run_time_seconds{instance="b",service="known"}': "_x3 120+0x13",
+        }),
+        case("MesosProxyNoServer", {"mesos_proxy_servers": falls}),
+        case("MesosProxyCutOff", {"mesos_proxy_master_connected": falls}),
+        # One request in 100 fails for `db`, and from minute 6 on one in 10 for `web`.
+        case("MesosProxyErrors", {
+            'mesos_proxy_requests_total{service="web",code="2xx"}': "0+100x16",
+            'mesos_proxy_errors_total{service="web"}': "0+0x5 10+10x10",
+            'mesos_proxy_requests_total{service="db",code="tcp"}': "0+100x16",
+            'mesos_proxy_errors_total{service="db"}': "0+1x16",
         }),
         case("MesosTargetsInvalid", {"mesos_service_targets_invalid": rises}),
         case("MesosMasterBehind", {'mesos_master_findings{finding="master_behind"}': rises}),

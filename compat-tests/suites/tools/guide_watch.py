@@ -3,6 +3,7 @@
 
 import contextlib
 import json
+import re
 import shlex
 import shutil
 import threading
@@ -24,6 +25,7 @@ from harness.shown_output import step
 from harness.v1_tasks import dev
 from harness.waiting import eventually
 from harness.zookeeper import ElectedMaster
+from suites.tools.support.load_balancer import SERVER, Client, LoadBalancer, needs_haproxy, ports
 from suites.tools.support.pages import expect
 from suites.tools.support.patching import patch_round, start_machines
 from suites.tools.support.run_site import site  # noqa: F401
@@ -170,12 +172,12 @@ def test_a_follower_leads_prometheus_to_the_leader_and_no_task_gets_the_password
     request.addfinalizer(server.shutdown)
 
     leader, follower = answering(200), answering(307)
-    ports = [(server.server_port, server.server_port)]
+    held = [(server.server_port, server.server_port)]
     shop = dev(schedulers, of=leader).subscribe()
-    agent = agents(of=leader, register=False, slave_id="node1", ports=ports)
+    agent = agents(of=leader, register=False, slave_id="node1", ports=held)
     labels = {"labels": [{"key": "mesos.metrics", "value": "true"}]}
     task = agent.task(shop.framework_id, "web", labels=labels)
-    task["resources"] = messages.resources(0.1, 32, ports=ports, role="dev")
+    task["resources"] = messages.resources(0.1, 32, ports=held, role="dev")
     agent.reregister(tasks=[task], frameworks=[shop.framework])
 
     job = "".join(blocks(GUIDE, "yaml job") + blocks(GUIDE, "yaml secured"))
@@ -183,6 +185,27 @@ def test_a_follower_leads_prometheus_to_the_leader_and_no_task_gets_the_password
     prometheus = Prometheus(daemons, follower.address, [], job)
     expect(prometheus.scraped_tasks, {"web": "down"})
     assert set(requests) == {("/metrics", None)}
+
+
+@installed("prometheus")
+@needs_haproxy
+@pytest.mark.open_cluster("Prometheus has no certificate")
+def test_the_dashboard_and_the_alerts_read_the_series_of_the_proxy(site):
+    site.start(agents=0)
+    site.add_agent(resources=ports())
+    site.run("--name web --replicas 1 --port --health-tcp --", *SERVER)
+    status = f"127.0.0.1:{free_port(keep=True)}"
+    proxy = LoadBalancer(site.mesos, "web", top=f"status = '{status}'\n", host="shop")
+    site.stack.enter_context(proxy).wait_for_servers(1)
+    (job,) = blocks(GUIDE, "yaml proxy")
+    prometheus = Prometheus(site.daemons, "", [], job.replace("10.0.0.5:9180", status))
+
+    with Client(proxy.address, "shop").running():
+        for title in "Requests at the proxy", "Latency at the proxy, 99th percentile":
+            eventually(lambda title=title: prometheus.panel(title).get("web", 0) > 0, 120, title)
+        assert prometheus.panel("Errors at the proxy") == {"web": 0}
+    for name in re.findall(r"mesos_proxy_\w+", (PACKAGED / "alerts.yml").read_text()):
+        assert prometheus.values(name), name
 
 
 @installed("logrotate")

@@ -45,6 +45,16 @@ def finding(team, name):
 
 
 @ours
+@pytest.mark.slow
+def test_a_wait_for_a_deactivated_agent_names_its_state(team):
+    team.start()
+    host = http.get_json(team.master.address, "/slaves")["slaves"][0]["hostname"]
+    team.mesos(f"agent deactivate {host}")
+    team.runner("a", {"web": {"on": [host, "nowhere"]}}).start()
+    await_cause(team, "web", "each agent that matches 'on' is deactivated")
+
+
+@ours
 def test_each_cause_reaches_every_tool_until_the_scheduler_stops(team, window):
     team.start(allocation_interval="200ms")
     host = http.get_json(team.master.address, "/slaves")["slaves"][0]["hostname"]

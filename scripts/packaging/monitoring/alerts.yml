@@ -152,6 +152,29 @@ groups:
         annotations:
           summary: "The job {{ $labels.service }} is overdue, and no master knows it. Start its mesos run --file."
           runbook: docs/runbooks/job-failed.md
+      - alert: MesosProxyNoServer
+        expr: mesos_proxy_servers == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The proxy {{ $labels.instance }} has no server for {{ $labels.route }}. Its /status says why."
+          runbook: docs/runbooks/proxy-returns-503.md
+      - alert: MesosProxyErrors
+        expr: >-
+          sum without (instance) (rate(mesos_proxy_errors_total[5m]))
+          / sum without (instance, code) (rate(mesos_proxy_requests_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.service }} fail."
+          runbook: docs/runbooks/proxy-returns-503.md
+      - alert: MesosProxyCutOff
+        expr: mesos_proxy_master_connected == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The proxy {{ $labels.instance }} follows no master, so it gets no new replicas. Its log has the cause."
+          runbook: docs/runbooks/proxy-returns-503.md
       - alert: MesosSchedulersInTrouble
         expr: mesos_master_findings{finding=~"schedulers_refused|frameworks_removed|frameworks_flapping"} > 0
         for: 1m
