@@ -304,6 +304,6 @@ def test_the_nightly_job_saves_a_dump_that_can_be_restored(site):
     step(jobs, "list-jobs").check(lambda: site.mesos("service list"))
 
     site.query("DELETE FROM numbers")
-    max(backups.glob("db-*")).rename(site.directory / "db.dump")
+    max(backups.glob("*.dump")).rename(site.directory / "db.dump")
     site.do("restore")
     assert site.query("SELECT number FROM numbers") == ["1", "2"]

@@ -171,8 +171,17 @@ def test_a_run_without_room_is_missed_and_one_that_hangs_times_out(lasting):
 
     leader.write({"dump": site.nightly | {"time-limit": "3s"}}).reload()
     site.after_outage(leader, days=1)
-    assert site.result()["result"] == "timed-out"
-    assert len(site.launches()) == 1 and not site.processes()
+    first = site.result()
+    assert first["result"] == "timed-out" and not site.processes()
+
+    # Without a scheduler, the executor enforces the limit.
+    leader.write({"dump": site.nightly | {"time-limit": "15s"}}).reload()
+    site.after_outage(leader, days=1)
+    (task,) = site.settle(1)
+    leader.stop()
+    eventually(lambda: not site.processes(), SECONDS)
+    leader.start().sees(f"(task {task} on {first['hostname']}) timed out")
+    assert len(site.launches()) == 2
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ pub mod ledger;
 
 use std::time::Duration;
 
-use outcomes::job::{Ended, Job, Outcome, Run};
+use outcomes::job::{Ended, Job, Outcome, Run, shown};
 use proto::mesos::v1::task_status::{Reason, Source};
 use proto::mesos::v1::{TaskState, TaskStatus};
 
@@ -306,7 +306,7 @@ fn detail(status: &TaskStatus) -> String {
 
 /// Why a run by hand could overlap another, as a clause. `manual_name` is that of the frameworks of
 /// such runs.
-pub fn live_run(lists: &Lists, job: &str, manual_name: &str) -> Option<String> {
+pub fn live_run(lists: &Lists, job: &str, manual_name: &str, now: i64) -> Option<String> {
     let own = lists.namesakes(job);
     // Without a scheduler, a run that has ended stays in the label, but the master lists its end.
     let has_ended = |run: &Run| {
@@ -316,6 +316,13 @@ pub fn live_run(lists: &Lists, job: &str, manual_name: &str) -> Option<String> {
     let mut published = own.iter().filter_map(|one| one.job()?.current);
     if let Some(run) = published.find(|run| !has_ended(run)) {
         return Some(format!("{run} has not ended"));
+    }
+
+    // Without a scheduler, a run by hand is the only way to get one.
+    let connected = own.iter().filter(|one| one.connected);
+    let mut slots = connected.filter_map(|one| one.job()?.next);
+    if let Some(slot) = slots.find(|slot| *slot <= now) {
+        return Some(format!("the run of {} is waiting to start", shown(slot)));
     }
 
     let is_busy = |one: &&Framework| {

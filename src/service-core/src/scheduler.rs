@@ -222,6 +222,9 @@ pub struct Scheduler {
     too_small: Option<Box<SmallOffer>>,
     /// When the `start-timeout` of the single task began.
     waits_since: Duration,
+    /// An earlier process has launched the single task, possibly with another `time-limit`. Its
+    /// executor knows that limit and the time of the start, and enforces it alone.
+    has_adopted: bool,
     next_reconciliation: Duration,
     next_hostname_list: Duration,
     now: Duration,
@@ -271,6 +274,7 @@ impl Scheduler {
             wants_offers: false,
             too_small: None,
             waits_since: Duration::ZERO,
+            has_adopted: false,
             next_reconciliation: Duration::ZERO,
             next_hostname_list: Duration::ZERO,
             now: Duration::ZERO,

@@ -44,9 +44,10 @@ pub(super) fn check(report: &mut Report, scene: &Scene<'_>) {
     report.add(
         "jobs_missed",
         Warning,
-        "These jobs have missed a run.",
+        "These jobs have missed a run, or are late.",
         missed,
         "Run 'mesos service show JOB', and read 'journalctl -u mesos-services' on its scheduler's \
-         machine. To make up for the run, use 'mesos run --from FILES --service JOB'.",
+         machine. A late run can still start. To make up for a missed one, use \
+         'mesos run --from FILES --service JOB'.",
     );
 }

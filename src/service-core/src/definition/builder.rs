@@ -126,6 +126,7 @@ impl Builder {
         let mut builder = Self::like(job, name);
         builder.definition = Definition {
             name: builder.definition.name,
+            no_pull: builder.definition.no_pull,
             replicas: None,
             schedule: None,
             time_zone: None,

@@ -11,13 +11,14 @@ impl Scheduler {
     }
 
     pub(super) fn begin_run(&mut self) {
-        self.goal = Goal::Once;
+        (self.goal, self.has_adopted) = (Goal::Once, false);
         self.waits_since = self.now;
-        self.placement.pulls = Pulls::new(&self.template.definition, true);
+        // A new build of `latest` would also become that of a service's next replica on the agent.
+        self.placement.pulls = Pulls::new(&self.template.definition, false);
     }
 
     pub(super) fn adopt_run(&mut self, task: Task) {
-        self.goal = Goal::Once;
+        (self.goal, self.has_adopted) = (Goal::Once, true);
         self.tasks.insert(task.id.clone(), task);
         self.next_reconciliation = self.now;
     }

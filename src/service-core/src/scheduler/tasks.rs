@@ -269,7 +269,7 @@ impl Scheduler {
             return;
         };
         let mut starts = self.tasks.values().filter_map(|task| task.running_since);
-        if starts.any(|start| self.now >= start + limit) {
+        if !self.has_adopted && starts.any(|start| self.now >= start + limit) {
             self.goal = Goal::Stop;
             self.next_reconciliation = self.now;
             self.report(Report::TimedOut);

@@ -7,6 +7,8 @@ use std::rc::Rc;
 
 use outcomes::job::{Outcome, Problem};
 use service_core::definition::file;
+use service_core::job::live_run;
+use service_core::lists::UncheckedLists;
 
 pub use self::checks::History;
 use crate::cluster::Standing;
@@ -41,7 +43,7 @@ impl Simulation {
         let release = world.serial();
         let mut text =
             format!("[{JOB}]\nuser = 'nobody'\ncommand = ['{WORK}', '{release}']\n{keys}");
-        if keys.contains("schedule") {
+        if keys.contains("schedule") && !keys.contains("time-limit") {
             text += &format!("\ntime-limit = '{TIME_LIMIT}s'");
         }
         world.log(format_args!("DEPLOY {keys}"));
@@ -306,6 +308,56 @@ fn a_clock_that_was_a_year_ahead_is_reported_and_a_teardown_lets_the_job_resume(
     all.deploy_job(EVERY_MINUTE);
     all.run_for(seconds(30));
     assert_eq!(all.minutes(first).0, [0, 3, 365 * 1440]);
+}
+
+#[test]
+fn a_run_by_hand_is_refused_while_a_run_is_live_or_waits_for_an_offer() {
+    let (mut all, _) = started("", &[20]);
+    let obstacle = |all: &Simulation| {
+        let world = all.world();
+        let lists = UncheckedLists {
+            has_registry: true,
+            agents: world.admitted_agents(),
+            frameworks: world.frameworks(),
+        };
+        live_run(
+            &lists.trusted().unwrap(),
+            JOB,
+            "run:dump-job",
+            world.wall_time(0),
+        )
+    };
+    assert!(obstacle(&all).unwrap().ends_with("has not ended"));
+    all.run_for(seconds(30));
+    assert_eq!(obstacle(&all), None);
+
+    all.world().capacity.fill(0);
+    all.run_for(seconds(30));
+    assert!(obstacle(&all).unwrap().ends_with("is waiting to start"));
+    all.stop_group_for(60);
+    all.run_for(seconds(5));
+    assert_eq!(obstacle(&all), None);
+}
+
+#[test]
+fn a_run_asks_the_registry_only_with_pull() {
+    // The model's registry is down.
+    for (keys, result) in [("", Outcome::Succeeded), ("pull = true", Outcome::Failed)] {
+        let (all, first) = started(&format!("image = 'shop'\n{keys}"), &[2]);
+        let world = all.world();
+        assert_eq!(
+            (world.launched.len(), world.job.results[&first]),
+            (1, result)
+        );
+    }
+}
+
+#[test]
+fn a_shorter_time_limit_spares_the_live_run() {
+    let (mut all, first) = started("", &[40]);
+    all.deploy_job(&format!("{EVERY_MINUTE}\ntime-limit = '5s'"));
+    all.run_for(seconds(45));
+    assert_eq!(all.world().job.results[&first], Outcome::Succeeded);
 }
 
 #[test]

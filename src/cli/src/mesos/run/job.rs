@@ -17,7 +17,7 @@ use super::signals::Signals;
 use super::subscription::framework_info;
 use crate::exit_status;
 use crate::mesos::cluster::Cluster;
-use crate::mesos::output::{escaped, note};
+use crate::mesos::output::{escaped, note, time};
 use crate::mesos::{Failure, Kind};
 use service_core::definition::uris;
 use service_core::job::live_run;
@@ -149,7 +149,7 @@ pub async fn refuse_overlap(
 ) -> Result<(), Failure> {
     let (name, manual_name) = (&job.name, framework_name(definition));
     let lists = lists::read(cluster, &[name, &manual_name]).await?;
-    match live_run(&lists, name, &manual_name) {
+    match live_run(&lists, name, &manual_name, time::now() as i64) {
         Some(cause) => Err(Failure::new(escaped(&format!(
             "Job {name} cannot run now, because {cause}. See 'mesos service show {name}'"
         )))),

@@ -100,6 +100,7 @@ fn a_run_by_hand_is_a_single_task_with_the_entrypoint_and_the_limit_of_its_job()
         (&*run.name, run.replicas, run.program()),
         ("db-job", None, None)
     );
+    assert!(run.no_pull);
     assert_eq!((run.command, run.time_limit), (job.command, job.time_limit));
 }
 
