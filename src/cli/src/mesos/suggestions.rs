@@ -64,8 +64,8 @@ const HABITS: [(&str, &[&str], &str); 12] = [
     (
         "service",
         &["restart"],
-        "change a label in its file, such as label.restart = \"2\", and use 'mesos service reload'. \
-         To replace one replica, use 'mesos task kill TASK'",
+        "change a label in its file, such as label.restart = \"2\", and use \
+         'mesos service reload'. To replace one replica, use 'mesos task kill TASK'",
     ),
     (
         "service",

@@ -23,9 +23,9 @@ use service_core::definition::values;
 pub(super) const LABEL: &str = "mesos.volume";
 /// The master lists a volume whose directory is gone. This command creates none, because an empty
 /// directory in place of a disk that is not mounted would let a database start without its data.
-const IF_DELETED: &str = "Its directory was not checked. If tasks report that as missing, check with \
-    'findmnt' on the agent that all disks are mounted. If the data is lost, create the directory \
-    with 'mkdir -p', and restore a backup";
+const IF_DELETED: &str = "Its directory was not checked. If tasks report that as missing, check \
+    with 'findmnt' on the agent that all disks are mounted. If the data is lost, create the \
+    directory with 'mkdir -p', and restore a backup";
 
 #[derive(clap::Args)]
 pub struct Create {
