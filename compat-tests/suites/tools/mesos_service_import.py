@@ -334,6 +334,8 @@ def listening(result):
 
 def test_routes_serve_what_marathon_lb_served_and_no_more(convert):
     site = ["80 a.example", "443 a.example a.example.pem"]
+    check = {"protocol": "MESOS_HTTP", "portIndex": 1}
+    borrowed = {"ports": [10000, 10001], "healthChecks": [check]}
     for app, expected in [
         (balanced(), ["10000"]),
         (balanced(PORT="8080", STICKY="false", BALANCE="leastconn"), ["8080"]),
@@ -347,6 +349,7 @@ def test_routes_serve_what_marathon_lb_served_and_no_more(convert):
         (balanced(MODE="http"), ["10000 *"]),
         (balanced() | checked("HTTP", 3), ["10000 *"]),
         (balanced() | checked("MESOS_HTTP", 3), ["10000"]),
+        (balanced(BACKEND_HEALTHCHECK_PORT_INDEX="1") | borrowed, ["10000 *", "10001"]),
         (balanced(MODE="http", SSL_CERT="/a.pem"), ["10000 * /a.pem"]),
         (balanced(VHOST="A.example, *.example,"), ["10000 *", *site]),
         (balanced(VHOST="a.example", MODE="tcp"), ["10000"]),
@@ -378,6 +381,32 @@ def test_what_marathon_lb_served_and_no_route_does_is_named(convert):
     ]:
         result = convert(app)
         assert listening(result) == expected and setting in result["not_imported"][0], result
+
+
+def test_a_host_name_goes_to_the_app_that_marathon_lb_served(convert):
+    def services(first):
+        site = balanced(VHOST="a.example")
+        result = convert([site | {"id": "a", "ports": [10001]} | first, site | {"id": "b"}])
+        routes = tomllib.loads(result["routes"])["route"]
+        return [one["service"] for one in routes if one["listen"] == 80], result["not_imported"]
+
+    assert services({"instances": 0}) == (["b"], [])
+    internal = {"HAPROXY_GROUP": "internal", "HAPROXY_0_VHOST": "a.example"}
+    assert services({"labels": internal}) == (["a", "b"], [])
+    assert services({})[0] == ["a"]
+
+
+def test_warnings_name_what_other_routes_and_balancers_now_get(convert):
+    guarded = convert(balanced(VHOST="a.example", PATH="/admin", AUTH="a:b:c"))
+    assert "any other route for a.example now also gets /admin" in str(guarded["warnings"])
+    assert "trusted-proxies" in str(convert(balanced(MODE="http"))["warnings"])
+    assert "trusted-proxies" not in str(convert(balanced())["warnings"])
+
+
+def test_a_service_that_is_commented_out_has_its_routes_only_as_comments(convert):
+    result = convert(balanced() | bridged({"containerPort": 80}, {"containerPort": 0}))
+    assert "import with --endpoint-env" in result["not_imported"][0]
+    assert result["routes"] == "" and "# listen = 10000" in result["file"]
 
 
 def test_a_route_names_its_framework_and_its_port_as_the_proxy_counts_them(convert):

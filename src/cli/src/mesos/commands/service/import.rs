@@ -48,7 +48,8 @@ pub struct Arguments {
 struct Conversion {
     /// The text of the service file.
     file: String,
-    /// The entries for `mesos proxy`, which `file` has as comments.
+    /// The entries for `mesos proxy`, which `file` has as comments. A service that is commented
+    /// out has none here.
     routes: String,
     warnings: Vec<String>,
     not_imported: Vec<String>,
@@ -98,15 +99,26 @@ fn convert(text: &str, arguments: &Arguments) -> Result<Conversion, Invalid> {
     let mut parts: Vec<_> = document.losses.iter().map(draft::loss_comment).collect();
     conversion.not_imported = document.losses;
     conversion.warnings = document.warnings;
-    let mut proposals = routes::Proposals::default();
 
+    let mut services = Vec::new();
     for (name, found) in document.apps {
         let id = found.id;
-        let mut draft = app::convert(found.fields, arguments)
+        let draft = app::convert(found.fields, arguments)
             .map_err(|invalid| Invalid(format!("{id}: {invalid}")))?;
-        let routes = proposals.add(&name, &mut draft);
-        parts.push(draft.finish(&id, &name, &routes));
-        conversion.routes += &routes;
+        services.push((id, name, draft));
+    }
+    let drafts = services.iter_mut();
+    routes::propose(
+        drafts
+            .map(|(_, name, draft)| (name.as_str(), draft))
+            .collect(),
+    );
+
+    for (id, name, mut draft) in services {
+        parts.push(draft.finish(&id, &name));
+        if !draft.is_withheld {
+            conversion.routes += &draft.routes;
+        }
 
         let with_id = |text: &String| format!("{id}: {text}");
         let (warnings, losses) = (draft.warnings.iter(), draft.losses.iter());

@@ -50,6 +50,11 @@ pub fn convert(mut app: Fields, arguments: &Arguments) -> Result<Draft, Invalid>
     let grace_period = app.count("taskKillGracePeriodSeconds")?;
     draft.set("grace-period", grace_period.map(health::seconds));
     draft.set("endpoint-env", arguments.endpoint_env);
+    let mut published = (draft.get("publish").and_then(Value::as_array).into_iter()).flatten();
+    if !arguments.endpoint_env && published.any(|port| port == "any" || port == "any/udp") {
+        let reason = "for a containerPort of 0, import with --endpoint-env";
+        draft.withhold("portMappings", reason);
+    }
     variables::convert(&mut app, &ports, &mut draft)?;
     draft.ports = ports;
 

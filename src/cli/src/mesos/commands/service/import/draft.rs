@@ -21,7 +21,9 @@ pub struct Draft {
     pub ports: Vec<Port>,
     pub warnings: Vec<String>,
     pub losses: Vec<String>,
-    is_withheld: bool,
+    /// In the syntax of `mesos proxy`.
+    pub routes: String,
+    pub is_withheld: bool,
 }
 
 impl Draft {
@@ -35,6 +37,10 @@ impl Draft {
     pub fn get(&self, key: &str) -> Option<&Value> {
         let found = self.keys.iter().find(|(name, _)| *name == key);
         found.map(|(_, value)| value)
+    }
+
+    pub fn is_suspended(&self) -> bool {
+        self.get("replicas").is_some_and(|count| count == 0)
     }
 
     pub fn warn(&mut self, text: impl Into<String>) {
@@ -63,7 +69,7 @@ impl Draft {
     }
 
     /// The service's part of the file, which the parser of service files accepts.
-    pub fn finish(&mut self, id: &str, name: &str, routes: &str) -> String {
+    pub fn finish(&mut self, id: &str, name: &str) -> String {
         let mut table = self.table(name);
         if let Err(mistake) = file::parse(&table)
             && !self.is_withheld
@@ -73,8 +79,9 @@ impl Draft {
         if self.is_withheld {
             table = commented(&table);
         }
-        if !routes.is_empty() {
-            table += &format!("\n# For the file of 'mesos proxy':\n{}", commented(routes));
+        if !self.routes.is_empty() {
+            table += "\n# For the file of 'mesos proxy':\n";
+            table += &commented(&self.routes);
         }
 
         let losses: String = self.losses.iter().map(loss_comment).collect();

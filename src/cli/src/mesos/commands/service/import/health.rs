@@ -49,7 +49,7 @@ pub fn convert(
     for port in ports.iter_mut() {
         let mut connecting = checks.iter().filter(|check| check.protocol != "COMMAND");
         let first = connecting.find(|check| check.number.is_some() || check.index == port.index);
-        port.has_http_check = first.is_some_and(|check| check.protocol == "HTTP");
+        port.check = first.map(|check| check.protocol.clone());
     }
 
     let mut has_check = false;

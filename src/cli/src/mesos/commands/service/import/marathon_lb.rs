@@ -97,7 +97,7 @@ impl<'a> Labels<'a> {
 
     /// Without one, only a marathon-lb with `--group '*'` serves the port. The port's own label
     /// counts even if it is empty, which is how apps hide a port.
-    fn group(&self) -> Option<&'a str> {
+    pub fn group(&self) -> Option<&'a str> {
         let of_app = || self.all.get(&format!("{PREFIX}GROUP"));
         let group = self.all.get(&self.key("GROUP")).or_else(of_app)?;
         (!group.is_empty()).then_some(group)
@@ -111,16 +111,20 @@ impl<'a> Labels<'a> {
 
     /// Clients lose something only if marathon-lb has served the port.
     pub fn report(&self, setting: &str, reason: &str, draft: &mut Draft) {
-        match self.group() {
-            Some(_) => draft.lose(setting, reason),
-            None => draft.warn(format!("{setting}: {reason}")),
+        match self.group().is_some() && !draft.is_suspended() {
+            true => draft.lose(setting, reason),
+            false => draft.warn(format!("{setting}: {reason}")),
         }
     }
 
     pub fn entries(&self, port: &Port, draft: &mut Draft) -> Vec<Entry> {
         let index = self.index;
         let enabled = self.all.get(&self.key("ENABLED"));
-        if enabled.is_some_and(|value| !is_true(value)) || !self.check_all(draft) {
+        if enabled.is_some_and(|value| !is_true(value)) {
+            return Vec::new();
+        }
+        if !self.check_all(draft) {
+            self.warn_of_open_path(draft);
             return Vec::new();
         }
         if port.is_only_udp {
@@ -132,10 +136,7 @@ impl<'a> Labels<'a> {
             return Vec::new();
         }
 
-        let is_http = match self.get("MODE") {
-            Some(mode) => mode.eq_ignore_ascii_case("http"),
-            None => port.has_http_check || self.get("VHOST").is_some(),
-        };
+        let is_http = self.is_http(port, &draft.ports);
         let mut entries = Vec::from_iter(self.service_port(port, is_http, draft));
         entries.extend(self.virtual_hosts(is_http, draft));
 
@@ -145,6 +146,20 @@ impl<'a> Labels<'a> {
             ));
         }
         entries
+    }
+
+    fn is_http(&self, port: &Port, all: &[Port]) -> bool {
+        // A port without a check can borrow another's, whose protocol then overrides the mode.
+        let lender = self.get("BACKEND_HEALTHCHECK_PORT_INDEX");
+        let lender = lender.and_then(|text| all.iter().find(|one| text.parse() == Ok(one.index)));
+        let borrowed = lender.and_then(|one| one.check.as_ref());
+        if port.check.is_none() && borrowed.is_some_and(|protocol| protocol.contains("HTTP")) {
+            return true;
+        }
+        match self.get("MODE") {
+            Some(mode) => mode.eq_ignore_ascii_case("http"),
+            None => port.check.as_deref() == Some("HTTP") || self.get("VHOST").is_some(),
+        }
     }
 
     fn enables_other_port(&self) -> bool {
@@ -173,6 +188,15 @@ impl<'a> Labels<'a> {
             }
         }
         allows_routes
+    }
+
+    /// Call it if the virtual hosts get no route. Another app of theirs may be the same program.
+    fn warn_of_open_path(&self, draft: &mut Draft) {
+        if let (Some(hosts), Some(path)) = (self.get("VHOST"), self.get("PATH")) {
+            draft.warn(format!(
+                "any other route for {hosts} now also gets {path}, without this app's restrictions"
+            ));
+        }
     }
 
     fn service_port(&self, port: &Port, is_http: bool, draft: &mut Draft) -> Option<Entry> {
@@ -287,6 +311,7 @@ impl<'a> Labels<'a> {
         if paths.is_empty() || !paths.iter().all(|path| path.starts_with('/')) {
             let reason = "a route takes only a prefix, so the virtual hosts get no route";
             self.report(&key, reason, draft);
+            self.warn_of_open_path(draft);
             return Vec::new();
         }
         draft.warn(format!(

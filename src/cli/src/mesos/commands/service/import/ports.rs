@@ -20,8 +20,8 @@ pub struct Port {
     pub is_only_udp: bool,
     /// On which marathon-lb listens for it.
     pub service_port: u32,
-    /// Whether marathon-lb finds a check of the protocol `HTTP` for it, and so serves it as HTTP.
-    pub has_http_check: bool,
+    /// The protocol of the health check that marathon-lb finds for it.
+    pub check: Option<String>,
     /// The value of a route's `port` that leads to it.
     pub choice: Value,
 }
@@ -197,7 +197,7 @@ fn mapped(
             is_tcp,
             is_only_udp: !is_tcp,
             service_port,
-            has_http_check: false,
+            check: None,
             choice,
         });
     }

@@ -3,33 +3,48 @@
 //! They are only proposed, because each one opens a port. [`super::marathon_lb`] decides which
 //! ones a port gets.
 
+use std::collections::BTreeMap;
+
 use proxy_core::routes::{self, Route};
 use serde_json::Value;
 
 use super::draft::{Draft, toml_string, toml_value};
 use super::marathon_lb::{self, Entry, Labels};
 
-/// The routes of all apps so far, because they must fit into one file.
+/// Gives routes to these services, whose drafts have their labels and ports.
+pub fn propose(mut services: Vec<(&str, &mut Draft)>) {
+    // marathon-lb skips an app without tasks, so its successor has had its host names.
+    services.sort_by_key(|(_, draft)| draft.is_suspended());
+    let mut proposals = Proposals::default();
+    for (name, draft) in services {
+        draft.routes = proposals.add(name, draft);
+    }
+}
+
+/// The routes so far, by the group of marathon-lb. Those of one group must fit into one file.
 #[derive(Default)]
-pub struct Proposals(Vec<Route>);
+struct Proposals(BTreeMap<String, Vec<Route>>);
 
 impl Proposals {
-    /// The text of a service's routes. Call it after the draft has its labels and ports.
-    pub fn add(&mut self, service: &str, draft: &mut Draft) -> String {
+    fn add(&mut self, service: &str, draft: &mut Draft) -> String {
         let role = draft.get("role").and_then(Value::as_str).unwrap_or("*");
         let (role, name) = (toml_string(role), toml_string(service));
         // Marathon's tasks can have the service's name, and the proxy serves only one framework.
         let target = format!("role = {role}\nservice = {name}\nframework = {name}\n");
 
         let (all_labels, mut text) = (draft.labels.clone(), String::new());
+        let mut has_http = false;
         for port in draft.ports.clone() {
             let labels = Labels::of_port(&all_labels, port.index);
             let mut own = String::new();
             for entry in labels.entries(&port, draft) {
                 let choice = toml_value(&port.choice);
                 let route = format!("[[route]]\n{}{target}port = {choice}\n", keys(&entry));
-                match self.accept(&route) {
-                    Ok(()) => own += &route,
+                match self.accept(&route, labels.group().unwrap_or_default()) {
+                    Ok(()) => {
+                        own += &route;
+                        has_http |= entry.host.is_some();
+                    }
                     Err(reason) => {
                         let reason = format!("'mesos proxy' refuses {entry}: {reason}");
                         labels.report(&format!("port {}", port.index), &reason, draft);
@@ -46,20 +61,31 @@ impl Proposals {
             text += &own;
         }
 
+        if has_http {
+            draft.warn(
+                "the proxy sets no X-Forwarded-Port, and replaces X-Forwarded-For. \
+                 List any balancer in front of it in 'trusted-proxies'",
+            );
+        }
         marathon_lb::warn_of_app(!text.is_empty(), draft);
         text
     }
 
-    fn accept(&mut self, text: &str) -> Result<(), String> {
+    fn accept(&mut self, text: &str, groups: &str) -> Result<(), String> {
         let file = routes::parse(text).map_err(|mistake| mistake.text)?;
         for route in file.routes {
-            let mut others = self.0.iter();
+            let mut others = (groups.split(',').filter_map(|group| self.0.get(group))).flatten();
             if let Some((other, rule)) =
                 others.find_map(|one| Some((one, route.conflict_with(one)?)))
             {
                 return Err(format!("{other} has that port. {rule}"));
             }
-            self.0.push(route);
+            for group in groups.split(',') {
+                self.0
+                    .entry(group.to_owned())
+                    .or_default()
+                    .push(route.clone());
+            }
         }
         Ok(())
     }

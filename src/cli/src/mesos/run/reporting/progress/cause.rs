@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use outcomes::brief;
-use outcomes::fit::{self, Constraint, owner_of};
+use outcomes::fit::{self, Constraint, Only, owner_of};
 use outcomes::runner::Waiting;
 use proto::offered::take_scalars;
 use service_core::capacity::SCALARS;
@@ -114,12 +114,17 @@ fn shortage(template: &Template, small: &SmallOffer) -> String {
     let wanted = std::iter::zip(SCALARS, template.definition.size());
     let lacking: Vec<_> = wanted.filter(lacks).map(|(name, _)| name).collect();
 
+    let kind = match template.definition.usable().only {
+        Some(Only::Reserved) => "reserved ",
+        Some(Only::Unreserved) => "unreserved ",
+        None => "",
+    };
     let detail = match small.missing_port {
-        _ if !lacking.is_empty() => format!("lacked {}", lacking.join(" and ")),
+        _ if !lacking.is_empty() => format!("lacked {kind}{}", lacking.join(" and ")),
         Some(port) => format!(
             "lacked port {port}, which is in use, or not among the ports in the agent's --resources"
         ),
-        None => "lacked a free port".to_owned(),
+        None => format!("lacked a free {kind}port"),
     };
     format!("no offer fits. The last one {detail}")
 }
