@@ -71,6 +71,31 @@ def test_machines_with_gpus_or_in_other_regions_get_one_replica_for_each_host_na
     assert sorted(placed) == ["far", "gpu", "twin"]
 
 
+@pytest.mark.ours_only("Apache's agent kills all tasks of a drain together")
+def test_a_drain_kills_the_replica_when_the_other_tasks_have_ended(site):
+    def states():
+        return {task["name"]: task["state"] for task in site.tasks()}
+
+    site.start()
+    trapped, done = site.directory / "trapped", site.directory / "done"
+    script = f"trap '' TERM; touch {trapped}; until test -e {done}; do sleep 0.1; done"
+    site.run("--name db --replicas 1 --grace-period 10m -- sh -c", script)
+    site.run("--name monitor --replicas each -- sleep 3600")
+    running = {"db": "TASK_RUNNING", "monitor": "TASK_RUNNING"}
+    eventually(lambda: trapped.exists() and states() == running, SECONDS, interval=0.2)
+
+    site.drain("node1")
+    eventually(lambda: states()["db"] == "TASK_KILLING", SECONDS, interval=0.2)
+    site.nodes["node1"].agent.restart()
+    done.touch()
+    eventually(lambda: states()["monitor"] == "TASK_KILLED", SECONDS, interval=0.2)
+
+    (db,), (monitor,) = site.tasks("db"), site.tasks("monitor")
+    killing = next(one for one in monitor["statuses"] if one["state"] == "TASK_KILLING")
+    assert db["statuses"][-1]["timestamp"] <= killing["timestamp"]
+    eventually(lambda: site.mesos.json("agent list")[0]["state"] == "drained", SECONDS)
+
+
 @long
 def test_each_matching_host_gets_one_replica_and_only_a_full_one_is_missed(site, target):
     site.start(target, agents=0)

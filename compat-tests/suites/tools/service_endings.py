@@ -15,13 +15,15 @@ CAUSE = "Command exited with status 3"
 def test_a_failed_wait_prints_the_failed_replica_and_its_message(team, target):
     team.start(target, allocation_interval="200ms")
     broken = {"command": ["sh", "-c", "exit 3"]}
-    runner = team.runner("a", {"web": {}, "new": broken}).start()
-    eventually(lambda: team.processes("web"), SECONDS)
+    runner = team.runner("a", {"web": {}, "brief": {}, "new": broken}).start()
+    eventually(lambda: team.processes("web") and team.processes("brief"), SECONDS)
 
-    runner.write({"web": broken, "new": broken}).reload()
-    for output in runner.diff("--wait", status=1), team.mesos("service show web --wait", status=1):
+    runner.write({"web": broken, "brief": {"command": ["true"]}, "new": broken}).reload()
+    shown = team.mesos("service show web --wait", status=1)
+    for output in runner.diff("web --wait", status=1), shown:
         line = output.splitlines()[-1]
         assert line.startswith("web: task web.") and CAUSE in line, output
+    assert "exited with status 0" in runner.diff("brief --wait", status=1)
 
     # A first deployment has no update that could fail, so only the time limit ends its wait.
     eventually(lambda: CAUSE in team.mesos("service show new"), SECONDS, interval=0.5)
@@ -53,3 +55,20 @@ def test_a_new_leader_forgets_an_ended_replica_and_its_agent_still_says_why(team
     assert after["recent_failures"] == 1
     assert CAUSE in team.mesos("service show web")
     assert team.mesos.json(f"task show {dead['id']}")["exit_status"] == 3
+
+
+@long
+@pytest.mark.ours_only("Apache's master from PyPI cannot be restarted with its registry")
+def test_a_failed_wait_prints_a_replica_that_the_new_leader_has_forgotten(team):
+    team.start(agent_ping_timeout="2secs")
+    runner = team.runner("a", {"web": {}}).start()
+    team.settle(1)
+    runner.write({"web": {"command": ["sh", "-c", "exit 3"]}}).reload()
+    runner.diff("--wait", status=1)
+    team.settle(1)
+
+    team.master.kill()
+    team.master.start()
+    team.settle(1)
+    assert "TASK_FAILED" not in team.mesos("task list --all")
+    assert CAUSE in runner.diff("--wait", status=1)

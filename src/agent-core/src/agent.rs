@@ -143,6 +143,8 @@ pub struct Agent {
     /// Ended tasks that a drain does not wait for, because the master may not list them.
     possibly_forgotten: std::collections::BTreeSet<(ContainerId, TaskId)>,
     drain_start: Option<Time>,
+    /// The drain kills the replicas that each machine has only when the other tasks have ended.
+    drain_spares_per_host: bool,
     drain_deadline: Option<executors::force::DrainDeadline>,
 
     pub(crate) updates: TaskStatusUpdateManager,
@@ -230,6 +232,7 @@ impl Agent {
             drain_config: None,
             possibly_forgotten: Default::default(),
             drain_start: None,
+            drain_spares_per_host: false,
             drain_deadline: None,
             updates: TaskStatusUpdateManager::paused_from_the_start(),
             gc: GarbageCollector::default(),
@@ -282,6 +285,7 @@ impl Agent {
         self.review_changed_containers();
         self.cover_revocable_use();
         self.grant_turns();
+        self.kill_spared_tasks();
         self.update_drain_status();
         std::mem::take(&mut self.effects)
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use proto::mesos::TaskState;
+use proto::mesos::task_status::Reason;
 use serde::Serialize;
 
 use crate::index::Index;
@@ -177,6 +178,10 @@ fn last_failure<'a>(index: &Index<'a>, service: &Replicas<'a>) -> Option<String>
 
     let failed = service.tasks.iter().filter(|task| {
         let is_failure = matches!(task.condition(), Condition::Crashed | Condition::Unhealthy)
+            // A replica is not meant to exit, and the master rejects a launch with TASK_ERROR.
+            || service.wanted.is_some()
+                && matches!(task.state, TaskState::TaskFinished | TaskState::TaskError)
+                && task.reason != Some(Reason::SlaveDraining)
             // Machines that are lost with the new version fail an update too.
             || has_failed_update && task.state == TaskState::TaskUnreachable;
         is_failure

@@ -154,6 +154,8 @@ pub enum Report {
     Relaunching(Task),
     /// It runs a stored image, because its predecessor failed with this message.
     StoredImage(Task, String),
+    /// It should have a replica on each machine, and no active agent matches `on`.
+    NoMatchingAgent,
     /// With the number of old replicas.
     UpdateStarted(usize),
     /// It is being killed because it is old.

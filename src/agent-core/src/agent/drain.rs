@@ -11,6 +11,9 @@ use crate::effect::Write;
 use crate::ids::TaskId;
 use crate::state::{AgentState, Executor, Framework, FrameworkState};
 
+/// The key and value of the label of a replica that each machine has, such as a log shipper's.
+const PER_HOST_LABEL: (&str, &str) = ("mesos.service.replicas", "each");
+
 impl Agent {
     /// During recovery, a kill cannot reach an executor that has yet to reconnect. The master repeats its request when
     /// the agent reregisters.
@@ -37,6 +40,7 @@ impl Agent {
         self.drain_config = Some(Arc::new(config));
         self.drain_start = Some(self.wall);
         self.set_drain_deadline(longest);
+        self.drain_spares_per_host = self.has_ordinary_tasks();
         for (id, framework) in self.frameworks.clone() {
             for pending in &framework.pending {
                 if let Some(task) = pending.tasks.first() {
@@ -44,15 +48,53 @@ impl Agent {
                 }
             }
             for executor in framework.executors.values() {
-                for (task, launched) in &executor.launched_tasks {
-                    let policy = shorter(longest.as_ref(), launched.kill_policy.as_ref());
-                    self.kill_unless_gone(executor, task, policy);
-                }
-                for queued in &executor.queued_tasks {
-                    let policy = shorter(longest.as_ref(), queued.kill_policy.as_ref());
-                    self.kill_unless_gone(executor, &TaskId::from(&queued.task_id), policy);
+                if !self.is_spared_by_drain(executor) {
+                    self.kill_for_drain(executor, longest);
                 }
             }
+        }
+    }
+
+    fn kill_for_drain(&mut self, executor: &Executor, longest: Option<mesos::DurationInfo>) {
+        for (task, launched) in &executor.launched_tasks {
+            let policy = shorter(longest.as_ref(), launched.kill_policy.as_ref());
+            self.kill_unless_gone(executor, task, policy);
+        }
+        for queued in &executor.queued_tasks {
+            let policy = shorter(longest.as_ref(), queued.kill_policy.as_ref());
+            self.kill_unless_gone(executor, &TaskId::from(&queued.task_id), policy);
+        }
+    }
+
+    pub(super) fn is_spared_by_drain(&self, executor: &Executor) -> bool {
+        self.drain_spares_per_host && is_per_host(executor)
+    }
+
+    fn running_executors(&self) -> impl Iterator<Item = &Arc<Executor>> {
+        let running = self.frameworks.values().filter(|one| one.state == FrameworkState::Running);
+        running.flat_map(|framework| framework.executors.values())
+    }
+
+    fn has_ordinary_tasks(&self) -> bool {
+        let mut executors = self.running_executors();
+        executors.any(|executor| !executor.launched_tasks.is_empty() && !is_per_host(executor))
+    }
+
+    /// A machine's monitoring agent or log shipper sees all other tasks end, and then gets a whole
+    /// grace period of its own.
+    pub(super) fn kill_spared_tasks(&mut self) {
+        if !self.drain_spares_per_host || self.exited || self.has_ordinary_tasks() {
+            return;
+        }
+        self.drain_spares_per_host = false;
+        let spared = self.running_executors().filter(|executor| is_per_host(executor));
+        let spared: Vec<_> = spared.cloned().collect();
+        let Some(config) = self.drain_config.clone().filter(|_| !spared.is_empty()) else { return };
+
+        self.set_drain_deadline(None);
+        self.set_drain_deadline(config.max_grace_period);
+        for executor in spared {
+            self.kill_for_drain(&executor, config.max_grace_period);
         }
     }
 
@@ -106,6 +148,15 @@ impl Agent {
             .flat_map(|executor| executor.terminated_tasks.keys().map(|task| (executor.container.clone(), task.clone())))
             .collect();
     }
+}
+
+fn is_per_host(executor: &Executor) -> bool {
+    let is_labeled = |task: &Arc<mesos::Task>| {
+        let mut labels = task.labels.iter().flat_map(|list| &list.labels);
+        labels.any(|label| (label.key.as_str(), label.value()) == PER_HOST_LABEL)
+    };
+    let tasks = &executor.launched_tasks;
+    executor.queued_tasks.is_empty() && !tasks.is_empty() && tasks.values().all(is_labeled)
 }
 
 /// The grace period of the drain, if it is shorter than the task's own.

@@ -154,6 +154,10 @@ impl Script {
             let period = mesos::DurationInfo { nanoseconds: seconds * 1_000_000_000 };
             task.kill_policy = Some(mesos::KillPolicy { grace_period: Some(period) });
         }
+        if let Some(count) = line.option("replicas") {
+            let label = mesos::Label { key: "mesos.service.replicas".to_owned(), value: Some(count.to_owned()) };
+            task.labels = Some(mesos::Labels { labels: vec![label] });
+        }
         if let Some(limit) = line.option("mem-limit").and_then(|l| l.parse::<f64>().ok()) {
             task.limits.insert("mem".to_owned(), mesos::value::Scalar { value: limit });
         }

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::confirmation::SETTLE_TIME;
-use super::{Effect, Goal, Phase, RECONCILE_INTERVAL, Scheduler, Task};
+use super::{Effect, Goal, Phase, RECONCILE_INTERVAL, Report, Scheduler, Task};
 use crate::capacity::{Agents, Capacity, is_active};
 use crate::placement::LIST_INTERVAL;
 
@@ -36,6 +36,7 @@ pub struct Machines {
     census: Census,
     /// A host whose offers may have been declined now needs one.
     needs_revival: bool,
+    is_unmatched: bool,
     probe_until: Duration,
     next_list: Duration,
     next_decision: Duration,
@@ -122,6 +123,13 @@ impl Scheduler {
                 usable_from.insert(id.clone(), self.now + delay);
                 self.next_reconciliation = self.now;
             }
+        }
+
+        let mut active = agents.iter().filter(|(_, room)| !room.is_deactivated);
+        let has_current = self.live().any(|task| !self.is_old(&task.id));
+        let is_unmatched = !active.any(|(id, room)| self.matches(id, room)) && !has_current;
+        if !std::mem::replace(&mut self.machines.is_unmatched, is_unmatched) && is_unmatched {
+            self.report(Report::NoMatchingAgent);
         }
 
         self.machines.agents = Some(agents);

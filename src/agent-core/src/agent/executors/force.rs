@@ -168,7 +168,8 @@ impl Agent {
         self.drain_deadline = self.drain_config.is_some().then_some(deadline);
     }
 
-    /// Without those whose containers are already being destroyed, and those that a drain does not wait for.
+    /// Without those whose containers are already being destroyed, and those that a drain does not wait
+    /// for or has not killed yet.
     fn built_in_executors_with_tasks(&self) -> Vec<Arc<Executor>> {
         let frameworks = self
             .frameworks
@@ -177,6 +178,7 @@ impl Agent {
         frameworks
             .flat_map(|framework| framework.executors.values())
             .filter(|executor| is_built_in(executor) && !executor.launched_tasks.is_empty())
+            .filter(|executor| !self.is_spared_by_drain(executor))
             .filter(|executor| {
                 executor.state != ExecutorState::Terminated
                     && executor.pending_termination.is_none()

@@ -144,7 +144,7 @@ impl Scheduler {
         match sick.or_else(|| candidates().find(|_| is_complete)) {
             Some(task) => Step::Replace(task.id.clone()),
             None => {
-                let kept = old.iter().find(|task| !may_go(task));
+                let kept = old.iter().find(|task| !is_retired(task) && !may_go(task));
                 kept.map_or(Step::Nothing, |task| Step::Keep((*task).clone()))
             }
         }

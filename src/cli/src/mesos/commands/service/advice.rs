@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use outcomes::UpdateState;
 use outcomes::runner::Runner;
+use tokio::time::timeout;
 
-use super::{NO_AGENT, Service, read_in, scope_of};
+use super::{NO_AGENT, Service, endings, read_in, scope_of};
 use crate::mesos::Failure;
 use crate::mesos::client::Scope;
 use crate::mesos::cluster::Cluster;
@@ -61,7 +62,7 @@ pub async fn with_failed_replicas(
         [] => scope_of(first),
         _ => Scope::default(),
     };
-    let reading = tokio::time::timeout(CAUSE_TIMEOUT, read_in(cluster, None, scope));
+    let reading = timeout(CAUSE_TIMEOUT, read_in(cluster, None, scope));
     let Ok(Ok(listed)) = reading.await else {
         return result;
     };
@@ -73,9 +74,15 @@ pub async fn with_failed_replicas(
         .filter(|one| one.is_current_service())
     {
         let is_named = |name: &String| [service.name(), service.id()].contains(&name.as_str());
-        if let Some(cause) = &service.summary.last_failure
-            && names.iter().any(is_named)
-        {
+        if !names.iter().any(is_named) {
+            continue;
+        }
+        let mut cause = service.summary.last_failure.clone();
+        if cause.is_none() && others.is_empty() {
+            let search = endings::forgotten_failure(cluster, &service.summary);
+            cause = timeout(CAUSE_TIMEOUT * 3, search).await.ok().flatten();
+        }
+        if let Some(cause) = cause {
             let line = format!("{}: {cause}. See 'mesos task show'", service.name());
             text += &format!("\n{}", escaped(&line));
         }

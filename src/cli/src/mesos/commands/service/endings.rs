@@ -5,17 +5,17 @@
 use std::collections::{HashMap, HashSet};
 use std::fmt::Display;
 
-use outcomes::{Condition, WINDOW_SECONDS};
+use outcomes::{Condition, Observation, WINDOW_SECONDS};
 use serde::Serialize;
 
 use crate::mesos::client::Scope;
 use crate::mesos::cluster::{Cluster, Snapshot, add_names, forgotten};
 use crate::mesos::model::{Agent, Task, name_or};
 use crate::mesos::output::table::Table;
-use crate::mesos::output::{counted, note, time};
+use crate::mesos::output::{Format, counted, note, time};
 use crate::mesos::{Failure, Kind};
 
-/// Scripts call `service show` often, so the search is limited to this many agents.
+/// Each agent's state is large, so the search is limited to this many.
 const MOST_ASKED_AGENTS: usize = 200;
 /// For the same reason, it is limited to this time after an election.
 const SEARCH_SECONDS: f64 = 86_400.0;
@@ -90,11 +90,7 @@ pub async fn of_service(
 ) -> Result<Vec<Ending>, Failure> {
     let mut explained = Vec::new();
     if !ended.is_empty() {
-        let scope = Scope {
-            service: Some(&service.name),
-            ..Scope::framework(&service.framework_id)
-        };
-        match cluster.master.explained_tasks_in(scope).await {
+        match cluster.master.explained_tasks_in(scope_of(service)).await {
             // The list of services has warned of it.
             Err(failure) if failure.kind == Kind::Denied => {}
             tasks => explained = tasks?,
@@ -103,7 +99,12 @@ pub async fn of_service(
 
     let known = ended.iter().rev().copied().cloned().collect();
     let mut all = endings(known, &explained, false);
-    if may_have_forgotten(cluster, service).await {
+    // Scripts poll the JSON for addresses, so it waits for agents only while failures still count.
+    let seconds = match cluster.format {
+        Format::Json => WINDOW_SECONDS,
+        Format::Table | Format::Wide => SEARCH_SECONDS,
+    };
+    if may_have_forgotten(cluster, service, seconds).await {
         let listed = [current, ended].concat();
         all.extend(on_agents(cluster, service, snapshot, &listed).await?);
     }
@@ -112,14 +113,39 @@ pub async fn of_service(
     Ok(all)
 }
 
-async fn may_have_forgotten(cluster: &Cluster, service: &outcomes::Service) -> bool {
+/// [`outcomes::Service::last_failure`] among the replicas that only their agents know.
+pub async fn forgotten_failure(cluster: &Cluster, service: &outcomes::Service) -> Option<String> {
+    if !may_have_forgotten(cluster, service, SEARCH_SECONDS).await {
+        return None;
+    }
+    let mut snapshot = cluster.snapshot_of(scope_of(service)).await.ok()?;
+    let listed = Vec::from_iter(&snapshot.tasks);
+    let forgotten = on_agents(cluster, service, &snapshot, &listed).await.ok()?;
+    snapshot.tasks = forgotten.into_iter().map(|one| one.task).collect();
+    snapshot.agents = cluster.master.brief_agents().await.ok()?;
+
+    let services = outcomes::services(&Observation {
+        time: time::now(),
+        ..snapshot.observation()
+    });
+    services.into_iter().find_map(|one| one.last_failure)
+}
+
+fn scope_of(service: &outcomes::Service) -> Scope<'_> {
+    Scope {
+        service: Some(&service.name),
+        ..Scope::framework(&service.framework_id)
+    }
+}
+
+/// Whether the leader is newer than the service, and was elected within these `seconds`.
+async fn may_have_forgotten(cluster: &Cluster, service: &outcomes::Service, seconds: f64) -> bool {
     // Some sites close `/state`. Without a failover, the search asks hardly any agent.
     let Ok(leader) = cluster.master.leader().await else {
         return true;
     };
     // A framework's ID begins with that of the master which first registered it.
-    !service.framework_id.starts_with(&leader.id)
-        && time::now() - leader.elected_time < SEARCH_SECONDS
+    !service.framework_id.starts_with(&leader.id) && time::now() - leader.elected_time < seconds
 }
 
 async fn on_agents(

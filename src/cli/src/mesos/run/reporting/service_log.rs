@@ -128,6 +128,9 @@ fn lines(log: &Log, report: Report, template: &Template) -> Vec<String> {
             task.id,
             task.location()
         ),
+        Report::NoMatchingAgent => {
+            "No active agent matches 'on'. Compare it with 'mesos agent list -o wide'".to_owned()
+        }
         Report::UpdateWaits(task) => format!(
             "The update waits until the agent of {} on {} is active",
             task.id,

@@ -103,5 +103,8 @@ fn lack_of_room(template: &Template, agent: &Agent) -> String {
             return format!("another task holds port {port}");
         }
     }
-    format!("no offer has {template}. The machine may be full: see 'mesos agent show'")
+    format!(
+        "no offer has {template}. The machine may be full: \
+         make room, and reserve it for the service's role"
+    )
 }
