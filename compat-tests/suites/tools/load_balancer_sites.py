@@ -31,6 +31,7 @@ import http.server as web, json, os, sys
 class Handler(web.BaseHTTPRequestHandler):
     def do_GET(self):
         told = [self.headers.get_all(f"X-Forwarded-{name}") for name in ("For", "Proto")]
+        told += self.headers.get_all("X-Forwarded-Port", [])
         body = json.dumps([sys.argv[1], self.path, *told]).encode()
         self.wfile.write(b"HTTP/1.0 200 OK\\r\\nContent-Length: %d\\r\\n\\r\\n%s" % (len(body), body))
 web.ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()
@@ -96,7 +97,9 @@ def test_two_sites_share_both_ports_and_a_renewal_fails_no_request(site, target,
         told = ("-H", "X-Forwarded-For: 10.9.9.9", "-H", "X-Forwarded-Proto: https")
         stranger, trusted = ("--interface", "127.0.2.1"), ("--interface", "127.0.1.1")
         anywhere = f"http://{balancer.address}"
-        assert curl(anywhere, *told, *stranger)[2:] == [["127.0.2.1"], ["http"]]
+        port = ("-H", "X-Forwarded-Port: 1")
+        assert curl(anywhere, *port, *trusted)[2:] == [["127.0.1.1"], ["http"], "1"]
+        assert curl(anywhere, *told, *port, *stranger)[2:] == [["127.0.2.1"], ["http"]]
         assert curl(https_url, "--cacert", shop, *stranger)[2:] == [["127.0.2.1"], ["https"]]
         assert curl(http_url, *told, *stranger).startswith("308")
         assert curl(http_url, *told, *trusted)[2:] == [["10.9.9.9", "127.0.1.1"], ["https"]]
@@ -124,7 +127,7 @@ def test_two_sites_share_both_ports_and_a_renewal_fails_no_request(site, target,
         balancer.reload(balancer.routes)
         assert ask() == ("web", True)
         assert curl(https_url, "--cacert", shop)[0] == "web"
-        eventually(lambda: counted() == {"2xx": "10", "3xx": "2"}, 60, "the metrics")
+        eventually(lambda: counted() == {"2xx": "11", "3xx": "2"}, 60, "the metrics")
 
 
 def test_a_reload_moves_a_port_between_all_addresses_and_one(site, target):

@@ -156,7 +156,16 @@ fn write_forwarded_headers(text: &mut String, file: &File, has_tls: bool) {
 
     let scheme = if has_tls { "https" } else { "http" };
     let is_given = "{ req.hdr(x-forwarded-proto) -m found }";
-    text.push_str("    http-request del-header X-Forwarded-For unless trusted\n");
+    // Web frameworks that believe one of these headers believe them all. The proxy sets no port,
+    // because its own need not be the public one, which `Host` has.
+    for header in [
+        "Forwarded",
+        "X-Forwarded-For",
+        "X-Forwarded-Host",
+        "X-Forwarded-Port",
+    ] {
+        let _ = writeln!(text, "    http-request del-header {header} unless trusted");
+    }
     text.push_str("    option forwardfor except 127.0.0.1\n");
     let _ = writeln!(
         text,
