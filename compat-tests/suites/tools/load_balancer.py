@@ -111,7 +111,7 @@ def test_a_failed_reload_changes_nothing_and_a_killed_haproxy_is_replaced(site, 
         mistakes = {
             f"{routes}hosts = 'a'\n": "routes.toml:5: unknown key `hosts`",
             f"include = 'extra.cfg'\n{routes}": "extra.cfg:2",
-            routes + route(f"127.0.0.1:{own.getsockname()[1]}", "web"): "Address already in use",
+            routes + route(f"127.0.0.1:{own.getsockname()[1]}", "web"): "cannot bind socket",
         }
         with balancer.client() as client:
             for text, cause in mistakes.items():
@@ -125,7 +125,7 @@ def test_a_failed_reload_changes_nothing_and_a_killed_haproxy_is_replaced(site, 
         os.kill(balancer.haproxy_pid(), signal.SIGKILL)
         balancer.sees("HAProxy has ended")
         assert balancer.wait_for_servers(1) == servers
-        assert "Address already in use" in site.mesos(f"proxy {balancer.file}", status=1)
+        assert "cannot bind socket" in site.mesos(f"proxy {balancer.file}", status=1)
 
         balancer.process.terminate()
         assert balancer.process.wait(60) == 0

@@ -130,7 +130,7 @@ def test_two_sites_share_both_ports_and_a_renewal_fails_no_request(site, target,
         eventually(lambda: counted() == {"2xx": "11", "3xx": "2"}, 60, "the metrics")
 
 
-def test_a_reload_moves_a_port_between_all_addresses_and_one(site, target):
+def test_a_reload_closes_a_port_or_moves_it_between_all_addresses_and_one(site, target):
     site.start(target, agents=0)
     port = free_port(keep=True)
 
@@ -141,13 +141,18 @@ def test_a_reload_moves_a_port_between_all_addresses_and_one(site, target):
 
         return [ip for ip in ("127.0.0.1", "127.0.0.2") if is_open(ip)]
 
-    with LoadBalancer(site.mesos, "web") as balancer, socket.create_server(("127.0.0.1", 0)) as own:
-        balancer.sees("0 servers")
-        wide, narrow = route(str(port), "db"), route(f"127.0.0.2:{port}", "db")
-        in_use = route(f"127.0.0.1:{own.getsockname()[1]}", "web")
-        for routes, status, count in (wide, 0, 2), (narrow + in_use, 1, 2), (narrow, 0, 1), (wide, 0, 2):
-            balancer.reload(balancer.routes + routes, status)
-            assert len(open_on()) == count
+    balancer = site.stack.enter_context(LoadBalancer(site.mesos, "web", host=SHOP))
+    own = site.stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+    balancer.sees("0 servers")
+    wide, narrow = route(str(port), "db"), route(f"127.0.0.2:{port}", "db")
+    in_use = route(f"127.0.0.1:{own.getsockname()[1]}", "web")
+
+    for routes, count in (wide, 2), (narrow + in_use, 2), (narrow, 1), ("", 0), (wide, 2):
+        # An idle client keeps each process alive.
+        ip, number = balancer.address.split(":")
+        site.stack.enter_context(socket.create_connection((ip, int(number))))
+        balancer.reload(balancer.routes + routes, status=int(in_use in routes))
+        assert len(open_on()) == count
 
 
 def test_a_certificate_that_cannot_work_is_named(tmp_path):

@@ -98,6 +98,8 @@ pub fn configuration(
             write_forwarded_headers(&mut text, file, first.has_tls());
             write_rules(&mut text, &routes);
         } else {
+            // HAProxy 3 warns of it in a frontend for TCP.
+            text.push_str(&idle_close(features).replace("option", "no option"));
             let _ = writeln!(text, "    default_backend {}\n", backend(index));
         }
     }

@@ -235,9 +235,10 @@ pub fn close_frontends(response: &str) -> Option<Vec<String>> {
     ))
 }
 
-/// The same for one address.
-pub fn close_port(address: SocketAddr) -> String {
-    format!("shutdown frontend {}", frontend(address))
+/// The commands that free a port. Some releases keep the socket of a frontend that is shut down,
+/// so it is first made to stop listening. That would also affect a successor that shares it.
+pub fn close_port(address: SocketAddr) -> [String; 2] {
+    ["disable", "shutdown"].map(|verb| format!("{verb} frontend {}", frontend(address)))
 }
 
 /// The named columns of HAProxy's CSV. Releases differ in the others.

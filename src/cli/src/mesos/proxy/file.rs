@@ -1,7 +1,7 @@
 //! Reads the operator's files. That happens only at a start or a reload, so a file that is being
 //! edited cannot break a later restart of HAProxy.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -53,6 +53,17 @@ impl Setup {
             warnings,
             included: included.transpose()?,
         })
+    }
+
+    /// The addresses of the operator's own listeners, as they are written.
+    pub fn own_listeners(&self) -> BTreeSet<String> {
+        let lines = self.included.iter().flat_map(|one| one.text.lines());
+        let address = |line: &str| {
+            let mut words = line.split_whitespace();
+            words.next().filter(|keyword| *keyword == "bind")?;
+            words.next().map(str::to_owned)
+        };
+        lines.filter_map(address).collect()
     }
 }
 

@@ -15,6 +15,7 @@ mod files;
 mod output;
 mod socket;
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::process::{Output, Stdio};
@@ -25,7 +26,7 @@ use std::{env, fs, mem};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use proxy_core::haproxy::{Features, IDLE_CLOSE_TEST, SOCKET_VARIABLE, Slots, close_port};
+use proxy_core::haproxy::{Features, IDLE_CLOSE_TEST, SOCKET_VARIABLE, Slots};
 use proxy_core::routes::{Route, overlap};
 use proxy_core::selection::{Plan, Servers};
 use tokio::process::{Child, Command};
@@ -56,6 +57,7 @@ struct Process {
     child: Child,
     socket: Socket,
     routes: Vec<Route>,
+    own_listeners: BTreeSet<String>,
     /// It has given up a port for a successor that did not start.
     lacks_port: bool,
     /// Its former servers that still had connections at its last update.
@@ -121,6 +123,7 @@ impl Haproxy {
             child: command.stderr(stderr).spawn().map_err(start_failure)?,
             socket: Socket(self.socket()),
             routes: routes.clone(),
+            own_listeners: setup.own_listeners(),
             lacks_port: false,
             lingering: Servers::new(),
             dropped_lines: 0,
@@ -136,10 +139,7 @@ impl Haproxy {
         };
 
         if let Some(previous) = self.current.replace(process) {
-            match previous.socket.retire().await {
-                Ok(()) => self.retired.push(previous),
-                Err(error) => previous.kill(&error).await,
-            }
+            self.retire(previous, setup).await;
         }
         Ok(slots)
     }
@@ -159,6 +159,19 @@ impl Haproxy {
             }
         };
         let _ = timeout(STOP_TIMEOUT, exits).await;
+    }
+
+    async fn retire(&mut self, process: Process, successor: &Setup) {
+        // The proxy cannot tell which sockets are shared then, and only a signal frees the others.
+        if process.own_listeners != successor.own_listeners() {
+            return self.exiting.push(process.finish());
+        }
+
+        let dropped = process.ports_without(&successor.file.routes);
+        match process.socket.retire(dropped).await {
+            Ok(()) => self.retired.push(process),
+            Err(error) => process.kill(&error).await,
+        }
     }
 
     fn processes(&self) -> impl Iterator<Item = &Process> {
@@ -279,14 +292,17 @@ impl Process {
     /// A port cannot be open on all addresses and on one, so a route that moves between them is
     /// closed until the successor has started.
     async fn make_room(&mut self, routes: &[Route]) -> io::Result<()> {
-        let own = Servers::from_iter(self.routes.iter().map(|route| route.listen.0));
-        let wanted = Servers::from_iter(routes.iter().map(|route| route.listen.0));
-        let dropped = own.difference(&wanted).copied();
-        let in_the_way = dropped.filter(|old| wanted.iter().any(|new| overlap(*old, *new)));
+        let mut in_the_way = self.ports_without(routes);
+        in_the_way.retain(|old| routes.iter().any(|new| overlap(*old, new.listen.0)));
+        self.lacks_port |= !in_the_way.is_empty();
+        self.socket.close_ports(in_the_way).await
+    }
 
-        let commands = Vec::from_iter(in_the_way.map(close_port));
-        self.lacks_port |= !commands.is_empty();
-        self.socket.run(&commands).await.map(drop)
+    /// Its addresses that none of these routes has.
+    fn ports_without(&self, routes: &[Route]) -> Servers {
+        let addresses =
+            |routes: &[Route]| Servers::from_iter(routes.iter().map(|one| one.listen.0));
+        &addresses(&self.routes) - &addresses(routes)
     }
 
     async fn update_if_slots_suffice(

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use proxy_core::haproxy::{
-    Info, Move, SHOW_FRONTENDS, SHOW_INFO, SHOW_SLOTS, Slots, close_frontends,
+    Info, Move, SHOW_FRONTENDS, SHOW_INFO, SHOW_SLOTS, Slots, close_frontends, close_port,
 };
-use proxy_core::selection::Selection;
+use proxy_core::selection::{Selection, Servers};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tokio::time::{Instant, sleep, timeout};
@@ -64,14 +64,20 @@ impl Socket {
         Ok(slots)
     }
 
-    /// Leaves new connections and the checks to its successor.
-    pub async fn retire(&self) -> io::Result<()> {
+    pub async fn close_ports(&self, addresses: Servers) -> io::Result<()> {
+        let commands = Vec::from_iter(addresses.into_iter().flat_map(close_port));
+        self.run(&commands).await.map(drop)
+    }
+
+    /// Leaves new connections and the checks to its successor, which lacks the `dropped` ports.
+    pub async fn retire(&self, dropped: Servers) -> io::Result<()> {
+        self.close_ports(dropped).await?;
         let frontends = close_frontends(&self.ask(SHOW_FRONTENDS).await?);
         (self.run(&frontends.ok_or_else(|| malformed(SHOW_FRONTENDS))?)).await?;
         self.run(&self.slots().await?.stop_checks()).await.map(drop)
     }
 
-    pub async fn run(&self, commands: &[String]) -> io::Result<String> {
+    async fn run(&self, commands: &[String]) -> io::Result<String> {
         let mut responses = String::new();
         for line in commands.chunks(COMMANDS_PER_LINE) {
             responses += &self.ask(&line.join("; ")).await?;
