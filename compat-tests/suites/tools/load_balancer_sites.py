@@ -155,6 +155,18 @@ def test_a_reload_closes_a_port_or_moves_it_between_all_addresses_and_one(site, 
         assert len(open_on()) == count
 
 
+def test_the_previous_process_is_signaled_if_the_included_file_relies_on_that(site, target, tmp_path):
+    site.start(target, agents=0)
+    (tmp_path / "extra.cfg").write_text("global\n    hard-stop-after 1s\n")
+    top = f'include = "{tmp_path}/extra.cfg"\n'
+    with LoadBalancer(site.mesos, "web", top=top, host=SHOP) as balancer:
+        balancer.sees("0 servers")
+        with contextlib.closing(http.client.HTTPConnection(balancer.address, timeout=60)) as kept:
+            kept.connect()
+            balancer.reload(balancer.routes)
+            assert balancer.process_count() == 1
+
+
 def test_a_certificate_that_cannot_work_is_named(tmp_path):
     shop, other = issue(tmp_path, "shop", f"DNS:{SHOP}"), issue(tmp_path, "other", "DNS:*.test")
     saved = tmp_path / "saved"

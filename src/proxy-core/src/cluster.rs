@@ -19,6 +19,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use crate::events::{self, Event};
 use crate::replica::{ExecutorKey, Replica};
+use crate::routes::Route;
 
 /// An entry of the master's list of agents. The event stream does not report these states.
 pub struct Agent {
@@ -71,6 +72,8 @@ pub struct Cluster {
     keys_by_agent: HashMap<String, Vec<TaskKey>>,
     /// Those with a task that has a volume, which the other tasks of its pod can mount.
     executors_with_volumes: HashSet<ExecutorKey>,
+    /// The roles and services of the routes. No other task is worth a snapshot.
+    routed: HashSet<(String, String)>,
     now: Moment,
     /// When the last task was added whose executor may hold its ports, until that is read.
     unread_executor: Option<Moment>,
@@ -88,6 +91,11 @@ impl Cluster {
     /// Whether a master has described the cluster yet.
     pub fn is_known(&self) -> bool {
         self.has_snapshot
+    }
+
+    pub fn set_routes(&mut self, routes: &[Route]) {
+        let service = |route: &Route| (route.role.clone(), route.service.clone());
+        self.routed = routes.iter().map(service).collect();
     }
 
     pub fn now(&self) -> Moment {

@@ -114,6 +114,7 @@ pub async fn run(arguments: &Arguments, options: &Options) -> Result<(), Failure
     let mut settings = Settings::new(options)?;
     settings.share_detector().await?;
     let cluster = watch::Sender::new(Cluster::default());
+    cluster.send_modify(|cluster| cluster.set_routes(&setup.file.routes));
     let mut proxy = Proxy {
         setup,
         haproxy,
@@ -215,6 +216,7 @@ impl Proxy<'_> {
 
         let mut lines = vec![result?];
         lines.extend(setup.warnings.iter().cloned());
+        (self.cluster).send_modify(|cluster| cluster.set_routes(&setup.file.routes));
         self.setup = setup;
         Ok(lines.join("\n"))
     }

@@ -189,15 +189,21 @@ impl Cluster {
             let Some(neighbor) = self.replicas.get_mut(key) else {
                 continue;
             };
-            if added.is_some_and(|one| one.executor_key() == neighbor.executor_key()) {
+            let service = (neighbor.role.clone(), neighbor.service.clone());
+            if !self.routed.contains(&service)
+                || added.is_some_and(|one| one.executor_key() == neighbor.executor_key())
+            {
                 continue;
             }
 
-            let is_unattended = self.absent_schedulers.contains(&key.framework_id);
-            self.has_suspicion |= is_launch && is_unattended && !neighbor.ports.is_empty();
+            // A scheduler that hangs stays connected, and would not acknowledge these statuses.
+            let may_end_silently = self.absent_schedulers.contains(&key.framework_id)
+                || neighbor.is_stopping()
+                || neighbor.runs_after_failed_check();
+            self.has_suspicion |= is_launch && may_end_silently && !neighbor.ports.is_empty();
             for port in declared.iter().filter(|port| neighbor.ports.holds(**port)) {
                 self.has_suspicion = true;
-                if is_unattended || neighbor.is_carried_over {
+                if may_end_silently || neighbor.is_carried_over {
                     neighbor.suspect_ports.push((*port, Verdict::Contested));
                 }
             }

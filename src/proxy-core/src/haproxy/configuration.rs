@@ -95,7 +95,7 @@ pub fn configuration(
         }
         if first.host.is_some() {
             text.push_str(idle_close(features));
-            write_forwarded_headers(&mut text, file, first.has_tls());
+            write_forwarded_headers(&mut text, file, first);
             write_rules(&mut text, &routes);
         } else {
             // HAProxy 3 warns of it in a frontend for TCP.
@@ -149,14 +149,18 @@ fn certificate_list(directory: &str, routes: &Sharing<'_>) -> String {
     text
 }
 
-/// An operator's own listener for HTTPS connects from 127.0.0.1, and has named the real client.
-fn write_forwarded_headers(text: &mut String, file: &File, has_tls: bool) {
+/// An operator's own listener for HTTPS has named the real client. It connects from 127.0.0.1, or
+/// from the route's address if that is not 127.0.0.1.
+fn write_forwarded_headers(text: &mut String, file: &File, route: &Route) {
     text.push_str("    acl trusted src 127.0.0.1\n");
+    if !route.listen.0.ip().is_unspecified() {
+        let _ = writeln!(text, "    acl trusted src {}", route.listen.0.ip());
+    }
     for network in &file.trusted_proxies {
         let _ = writeln!(text, "    acl trusted src {network}");
     }
 
-    let scheme = if has_tls { "https" } else { "http" };
+    let scheme = if route.has_tls() { "https" } else { "http" };
     let is_given = "{ req.hdr(x-forwarded-proto) -m found }";
     // Web frameworks that believe one of these headers believe them all. The proxy sets no port,
     // because its own need not be the public one, which `Host` has.

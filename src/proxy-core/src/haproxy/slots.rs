@@ -171,8 +171,12 @@ impl Slots {
 
     /// For a process that has been replaced. It can live for days, and so can many others.
     pub fn stop_checks(&self) -> Vec<String> {
-        let command = |slot: &Slot| format!("disable health {}", slot.name);
-        self.all().map(command).collect()
+        // Nothing would notice a recovery. If a server is dead, HAProxy tries another.
+        let enabled = self.all().filter(|slot| slot.is_enabled);
+        let presumed = enabled.map(|slot| format!("set server {} health up", slot.name));
+        let stop = |slot: &Slot| format!("disable health {}", slot.name);
+        // The result comes last, so that no check can change it.
+        self.all().map(stop).chain(presumed).collect()
     }
 }
 

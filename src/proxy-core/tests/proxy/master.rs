@@ -26,6 +26,7 @@ pub fn servers(cluster: &Cluster, more: &str) -> Vec<String> {
 /// It has the agents 1 and 2.
 pub fn cluster(tasks: &[Value]) -> Cluster {
     let mut cluster = Cluster::default();
+    cluster.set_routes(&[route("")]);
     send(&mut cluster, &snapshot(tasks, &[1, 2], &[]));
     cluster
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::master::{
     added, cluster, launch, list_executors, pod, scheduler, selection, send, servers, snapshot,
-    task, with, with_executors,
+    task, updated, with, with_executors,
 };
 
 fn start(cluster: &mut Cluster, task: Value) {
@@ -87,15 +87,27 @@ fn declaring_the_port_of_another_service_cuts_it_off_at_most_until_a_snapshot() 
 }
 
 #[test]
-fn any_executor_beside_a_replica_without_a_scheduler_calls_for_a_snapshot() {
-    for (agent, is_connected, is_due) in [(1, false, true), (2, false, false), (1, true, false)] {
-        let mut cluster = cluster(&[task("a", 1, &[31000])]);
-        send(&mut cluster, &scheduler(is_connected));
+fn any_executor_beside_a_routed_replica_that_may_end_silently_calls_for_a_snapshot() {
+    let (stopping, failing) = (
+        updated("a", "TASK_KILLING", None),
+        updated("a", "TASK_RUNNING", Some(false)),
+    );
+    for (service, agent, event, is_due) in [
+        ("web", 1, scheduler(false), true),
+        ("web", 1, stopping, true),
+        ("web", 1, failing, true),
+        ("web", 1, scheduler(true), false),
+        ("web", 2, scheduler(false), false),
+        ("payroll", 1, scheduler(false), false),
+    ] {
+        let mut cluster = cluster(&[with(task("a", 1, &[31000]), json!({"name": service}))]);
+        send(&mut cluster, &event);
+        let before = servers(&cluster, "");
         start(
             &mut cluster,
             with(pod("b", agent, 1).0, json!({"discovery": {}})),
         );
-        assert_eq!(cluster.needs_snapshot(), is_due);
-        assert_eq!(servers(&cluster, ""), ["10.0.0.1:31000"]);
+        assert_eq!(cluster.needs_snapshot(), is_due, "{service} {event}");
+        assert_eq!(servers(&cluster, ""), before);
     }
 }

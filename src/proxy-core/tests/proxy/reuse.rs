@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 
 use crate::Random;
 use crate::master::{
-    added, launch, list_executors, listed, pod, registered, scheduler, selection, send, snapshot,
-    task, updated, with, with_executors,
+    added, launch, list_executors, listed, pod, registered, route, scheduler, selection, send,
+    snapshot, task, updated, with, with_executors,
 };
 
 const SEEDS: u64 = 100;
@@ -52,6 +52,8 @@ struct World {
     dead_agents: BTreeMap<usize, Vec<Task>>,
     /// The ends of `web`'s tasks that wait for its scheduler. `None` while that runs.
     unacknowledged: Option<Vec<Value>>,
+    /// If that scheduler stops, it hangs, and the master takes it for connected.
+    stays_connected: bool,
     is_cut_off: bool,
     /// The ports that a probe has found closed, until `web` has them or a master answers.
     refused: BTreeSet<Place>,
@@ -120,7 +122,8 @@ impl World {
             .partition(|id| self.recovering.contains(id));
         let state = with_executors(snapshot(&tasks, &known, &recovering), &self.executors());
         send(&mut self.cluster, &state);
-        send(&mut self.cluster, &scheduler(self.unacknowledged.is_none()));
+        let event = self.scheduler_event();
+        send(&mut self.cluster, &event);
         self.read_agents();
 
         // The master goes on listing the tasks of a machine's earlier ID.
@@ -210,7 +213,11 @@ impl World {
         event["task_updated"]["framework_id"]["value"] =
             if task.is_web { "F1" } else { "F2" }.into();
         match self.unacknowledged.as_mut().filter(|_| task.is_web) {
-            Some(waiting) => waiting.push(event),
+            Some(waiting) => {
+                waiting.push(event);
+                self.stream
+                    .push_back(updated(&task.id, "TASK_KILLING", None));
+            }
             None => self.stream.push_back(event),
         }
     }
@@ -220,8 +227,11 @@ impl World {
             Some(waiting) => self.stream.extend(waiting),
             None => self.unacknowledged = Some(Vec::new()),
         }
-        let event = scheduler(self.unacknowledged.is_none());
-        self.stream.push_back(event);
+        self.stream.push_back(self.scheduler_event());
+    }
+
+    fn scheduler_event(&self) -> Value {
+        scheduler(self.unacknowledged.is_none() || self.stays_connected)
     }
 
     fn reregister(&mut self, machine: usize) {
@@ -290,6 +300,8 @@ fn outside_the_two_windows_no_route_has_the_task_of_another_service() {
     let mut takeovers = 0;
     for seed in 0..SEEDS {
         let (mut random, mut world) = (Random::new(seed), World::default());
+        world.cluster.set_routes(&[route("")]);
+        world.stays_connected = seed % 2 == 0;
         world.agents = [(1, 1), (2, 2)].into();
         world.subscribe();
 

@@ -14,24 +14,30 @@ use crate::mesos::output::escaped;
 #[derive(Default)]
 pub struct Board {
     status: Mutex<Status>,
-    last_answer: Mutex<Option<Instant>>,
+    /// When the oldest request to the master was sent that has no answer.
+    waiting_since: Mutex<Option<Instant>>,
     /// The threads that read HAProxy's log write it.
     traffic: Mutex<Traffic>,
 }
 
 impl Board {
+    pub fn note_request(&self) {
+        lock(&self.waiting_since).get_or_insert_with(Instant::now);
+    }
+
     pub fn note_answer(&self, master: String) {
         lock(&self.status).master = Some(master);
-        *lock(&self.last_answer) = Some(Instant::now());
+        *lock(&self.waiting_since) = None;
     }
 
     pub fn note_silence(&self) {
         lock(&self.status).master = None;
-        *lock(&self.last_answer) = None;
     }
 
-    pub fn has_answer_within(&self, limit: Duration) -> bool {
-        lock(&self.last_answer).is_some_and(|time| time.elapsed() < limit)
+    /// Whether the last request has failed, or has had no answer for this long.
+    pub fn is_master_silent(&self, limit: Duration) -> bool {
+        let is_late = lock(&self.waiting_since).is_some_and(|time| time.elapsed() > limit);
+        is_late || lock(&self.status).master.is_none()
     }
 
     pub fn show(&self, routes: Vec<(Route, Selection)>, checks: Checks) {

@@ -47,23 +47,29 @@ impl Setup {
         }
 
         let included = (file.include.as_ref()).map(|name| Included::load(directory.join(name)));
+        let included = included.transpose()?;
+        let with_metrics = included.as_ref().filter(|_| file.status.is_some());
+        warnings.extend(with_metrics.and_then(Included::log_warning));
         Ok(Self {
             file,
             certificates,
             warnings,
-            included: included.transpose()?,
+            included,
         })
     }
 
-    /// The addresses of the operator's own listeners, as they are written.
-    pub fn own_listeners(&self) -> BTreeSet<String> {
-        let lines = self.included.iter().flat_map(|one| one.text.lines());
-        let address = |line: &str| {
-            let mut words = line.split_whitespace();
-            words.next().filter(|keyword| *keyword == "bind")?;
-            words.next().map(str::to_owned)
-        };
-        lines.filter_map(address).collect()
+    /// The addresses of the operator's own listeners, as they are written. `None` if the included
+    /// sections rely on the signal with which HAProxy is usually reloaded.
+    pub fn own_listeners(&self) -> Option<BTreeSet<String>> {
+        let mut addresses = BTreeSet::new();
+        for words in self.included.iter().flat_map(Included::directives) {
+            match words {
+                ("bind", address) => drop(addresses.insert(address.to_owned())),
+                ("peers" | "hard-stop-after", _) | ("stats", "socket") => return None,
+                _ => {}
+            }
+        }
+        Some(addresses)
     }
 }
 
@@ -72,6 +78,26 @@ impl Included {
         // HAProxy refuses a last line without its end.
         let text = read(&path)? + "\n";
         Ok(Self { path, text })
+    }
+
+    /// The first two words of each line.
+    fn directives(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.text.lines().filter_map(|line| {
+            let mut words = line.split_whitespace();
+            Some((words.next()?, words.next().unwrap_or_default()))
+        })
+    }
+
+    /// The metrics are counted from a standard line for each request.
+    fn log_warning(&self) -> Option<String> {
+        let is_overridden =
+            |words| matches!(words, ("log-format", _) | ("option", "dontlog-normal"));
+        self.directives().any(is_overridden).then(|| {
+            let path = self.path.display();
+            format!(
+                "Warning: with 'status', the routes ignore log-format and dontlog-normal in {path}"
+            )
+        })
     }
 }
 

@@ -93,6 +93,7 @@ pub async fn follow(
 impl Follower<'_> {
     /// Succeeds when the next subscription is due.
     async fn subscription(&mut self) -> Result<(), Failure> {
+        self.board.note_request();
         let (settings, leader) = (self.settings.clone(), self.leader);
         let master = tokio::select! {
             biased;
@@ -157,6 +158,7 @@ impl Follower<'_> {
         }
 
         loop {
+            self.board.note_request();
             let agents = read_agents(master).await;
             match &agents {
                 Err(failure) if failure.kind == Kind::Unreachable => self.board.note_silence(),

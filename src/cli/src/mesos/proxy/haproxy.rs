@@ -57,7 +57,7 @@ struct Process {
     child: Child,
     socket: Socket,
     routes: Vec<Route>,
-    own_listeners: BTreeSet<String>,
+    own_listeners: Option<BTreeSet<String>>,
     /// It has given up a port for a successor that did not start.
     lacks_port: bool,
     /// Its former servers that still had connections at its last update.
@@ -162,8 +162,9 @@ impl Haproxy {
     }
 
     async fn retire(&mut self, process: Process, successor: &Setup) {
-        // The proxy cannot tell which sockets are shared then, and only a signal frees the others.
-        if process.own_listeners != successor.own_listeners() {
+        // If they differ, the proxy cannot tell which sockets are shared, and only a signal frees
+        // the others.
+        if process.own_listeners.is_none() || process.own_listeners != successor.own_listeners() {
             return self.exiting.push(process.finish());
         }
 

@@ -22,7 +22,7 @@ use tokio::time::{sleep, timeout};
 
 use super::board::Board;
 
-/// A lost network gives no error. The follower asks the master more often than this.
+/// For one request to the master. A lost network gives no error.
 const LONGEST_SILENCE: Duration = Duration::from_secs(3);
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
@@ -42,7 +42,7 @@ pub async fn run(cluster: &watch::Sender<Cluster>, board: &Board) -> Infallible 
             }
         }
 
-        if board.has_answer_within(LONGEST_SILENCE) {
+        if !board.is_master_silent(LONGEST_SILENCE) {
             probes.abort_all();
             probed.clear();
             continue;
