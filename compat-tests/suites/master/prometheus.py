@@ -24,11 +24,12 @@ NAME = 'my "app" \\ 100% ä+/b'
 COUNT = {"key": "mesos.service.replicas.shop", "value": "3"}
 RUN = {"slot": 60, "task": "t", "agent": "a", "result": "succeeded", "detail": "", "time": 61}
 JOB = {"key": "mesos.run-job", "value": json.dumps({"next": 2**33, "last": RUN})}
+LABELS = {"labels": [COUNT, JOB]}
 
 
 def run_task(stack: ExitStack, master: Any, agent: Any) -> None:
     stack.callback(agent.reap)
-    scheduler = V1Scheduler(master.address, name=NAME, roles=["eng/active"], capabilities=MULTI, principal="ops/1", labels={"labels": [COUNT, JOB]}).subscribe()
+    scheduler = V1Scheduler(master.address, name=NAME, roles=["eng/active"], capabilities=MULTI, principal="ops/1", labels=LABELS).subscribe()
     stack.callback(scheduler.close)
     offers = scheduler.offers()
     labels = [{"key": "app.team", "value": "a\nb"}, {"key": "app-team", "value": "again"}, {"key": "token", "value": "hunter2"}]
@@ -222,7 +223,7 @@ def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
         # The first is due in minute 2. The others were torn down, are not yet due, or have a new leader.
         case("MesosJobUnknown", {
             'mesos_job_next_run_time_seconds{instance="a",service="forgotten"}': "120 120 stale",
-            'mesos_job_next_run_time_seconds{instance="a",service="removed"}': "120+0x3 0+0x3 stale",
+            'mesos_job_next_run_time_seconds{instance="a",service="removed"}': "120 0 0 0 stale",
             'mesos_job_next_run_time_seconds{instance="a",service="later"}': "9000 9000 stale",
             'mesos_job_next_run_time_seconds{instance="a",service="known"}': "120 120 stale",
             'mesos_job_next_run_time_seconds{instance="b",service="known"}': "_x3 120+0x13",
@@ -236,6 +237,7 @@ def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
             'mesos_proxy_requests_total{service="db",code="tcp"}': "0+100x16",
             'mesos_proxy_errors_total{service="db"}': "0+1x16",
         }),
+        case("MesosTargetDown", {'up{job="services"}': "0+0x16"}),
         case("MesosTargetsInvalid", {"mesos_service_targets_invalid": rises}),
         case("MesosMasterBehind", {'mesos_master_findings{finding="master_behind"}': rises}),
         case("MesosContainersStuck", {"mesos_containers_stuck": rises}),

@@ -18,6 +18,7 @@ from harness import dockerd, http, messages, pki, privileges
 from harness.cluster import REPOSITORY, Cluster, Daemon, plain_environment
 from harness.docker_tasks import REASON
 from harness.election import path, zookeeper  # noqa: F401
+from harness.ensemble import run
 from harness.long import long
 from harness.ports import free_port
 from harness.procedures import blocks, printed
@@ -125,9 +126,9 @@ def test_prometheus_follows_a_deployment_and_a_patch_round(site, monkeypatch):
     patch_round(site, f"sh patch-round {' '.join(HOSTS)}")
     assert await_all_scraped(site, prometheus) & deployed == set()
 
-    # Neither the deployment nor a drain has left Prometheus without a replica of `web`.
-    answering = f"(sum(up{{service='web'}}) or vector(0))[{int(time.time() - since)}s:1s]"
-    assert prometheus.values(f"min_over_time({answering})")[None] >= 1
+    # Neither the deployment nor a drain has left `web` without a healthy replica.
+    healthy = f"mesos_service_replicas_healthy[{int(time.time() - since)}s]"
+    assert prometheus.values(f"min_over_time({healthy})")["web"] >= 1
 
 
 @installed("prometheus")
@@ -154,7 +155,7 @@ def test_a_follower_leads_prometheus_to_the_leader_and_no_task_gets_the_password
 
     def answering(status):
         def find():
-            return [one for one in masters if http.get(one.address, ROUTE).status == status]
+            return [one for one in masters if http.get(one.address, "/removed-agents").status == status]
 
         return eventually(find, 120, f"a master answers {status}", interval=0.3)[0]
 
@@ -179,6 +180,11 @@ def test_a_follower_leads_prometheus_to_the_leader_and_no_task_gets_the_password
     task = agent.task(shop.framework_id, "web", labels=labels)
     task["resources"] = messages.resources(0.1, 32, ports=held, role="dev")
     agent.reregister(tasks=[task], frameworks=[shop.framework])
+
+    # Newer releases of Prometheus would follow a redirect without their password.
+    (target,) = http.get_json(leader.address, ROUTE)
+    assert http.get_json(follower.address, ROUTE) == [target]
+    assert http.get(follower.address, f"{ROUTE}?forwarded=true").status == 307
 
     job = "".join(blocks(GUIDE, "yaml job") + blocks(GUIDE, "yaml secured"))
     job = job.replace("http://", "https://").replace("/etc/prometheus", str(tmp_path))
@@ -215,6 +221,7 @@ def test_the_output_of_a_task_is_rotated(site):
     script = step(GUIDE, "rotate").script.replace("/etc", str(etc)).replace("systemctl", ":")
     site.start(agents=0)
     printed(site.mesos, script)
+    assert run(site.mesos, script).returncode != 0, "it has replaced the modules"
     site.add_agent(**{flag.name: flag.read_text().strip() for flag in etc.glob("mesos-agent/*")})
 
     site.serve("loud", 1, command=("sh", "-c", "yes | head -c 65M; touch ready; exec sleep 3600"))

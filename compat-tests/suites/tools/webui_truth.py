@@ -369,9 +369,10 @@ def test_a_download_that_fails_leaves_the_page_open(sandbox, window, tmp_path):
 
 
 @pytest.mark.needs("mesos", "mesos-agent", *Cluster.HELPERS)
-def test_the_folder_of_a_linked_volume_says_where_its_files_are(daemons, window, tmp_path):
+@pytest.mark.parametrize("proxy", ["true", "false"], ids=["proxy", "direct"])
+def test_the_folder_of_a_linked_volume_says_where_its_files_are(daemons, window, tmp_path, proxy):
     flags = {"hostname": "localhost", "resources": "cpus:2;mem:512;disk:100", "launcher": "posix"}
-    site = OwnCluster(daemons, master_flags={"agent_proxy": "true"}, **flags)
+    site = OwnCluster(daemons, master_flags={"agent_proxy": proxy}, **flags)
     mesos = Mesos(tmp_path, site.master.address)
     mesos("volume create rows --agent localhost --role shop/db --size 10MB")
     words = "run --name db --role shop/db --on localhost --volume rows:data -- sh -c"
@@ -382,8 +383,8 @@ def test_the_folder_of_a_linked_volume_says_where_its_files_are(daemons, window,
         window.click("data/")
         window.see("data is the persistent volume rows. Its files are on localhost, in ")
         window.see("volumes/roles/shop db/rows below the agent's --work_dir.")
-        window.see("The agent serves no file behind such a link.")
-        assert "inaccessible" not in window.text()
+        window.see("That is expected if it has linked the volume into the sandbox.")
+        assert "inaccessible" not in window.text() and "does not answer" not in window.text()
 
 
 def test_the_pages_of_a_task_and_its_service_name_the_volume(

@@ -130,6 +130,14 @@ groups:
         annotations:
           summary: "{{ $value }} tasks of {{ $labels.service }} are not scraped, because of their label {{ $labels.label }}."
           runbook: docs/runbooks/service-unhealthy.md
+      # The job of the guide. A list of targets that is no longer renewed ends here too.
+      - alert: MesosTargetDown
+        expr: up{job="services"} == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replica of {{ $labels.service }} at {{ $labels.instance }} does not answer scrapes."
+          runbook: docs/runbooks/service-unhealthy.md
       - alert: MesosJobFailed
         expr: mesos_master_findings{finding="jobs_failed"} > 0
         labels: {severity: warning}
@@ -145,7 +153,7 @@ groups:
       - alert: MesosJobUnknown
         # A new leader does not know an idle job whose scheduler is down, so doctor cannot report it.
         expr: >-
-          (time() - (last_over_time((max without (instance) (mesos_job_next_run_time_seconds))[8d:5m]) > 0) > 300)
+          (time() - (last_over_time((max without (instance) (mesos_job_next_run_time_seconds))[8d:1m]) > 0) > 300)
           unless max without (instance) (mesos_job_next_run_time_seconds)
         for: 5m
         labels: {severity: warning}

@@ -40,7 +40,7 @@ const ASSETS: BuiltIn = assets!(
     "master-missing" "master-slow" "no-leader" "nothing-starts" "plugin-failing" "quorum-wrong"
     "quota-not-kept" "reload-failed" "reservations-unused" "scheduler-disconnected"
     "scheduler-refused" "service-unhealthy" "task-fails" "task-stuck" "version-skew"
-    "volume-data"
+    "volume-data" "job-failed" "proxy-returns-503"
 );
 
 /// Serves the UI that is installed in `directory` (`--webui_dir`), such as that of Apache Mesos; without one, ours.

@@ -26,9 +26,13 @@ export function sandbox({ agent, path = '/', file }) {
 }
 
 function content(draw, volume) {
-  if (!LEAVES_SANDBOX.test(attempt(draw).problem?.message)) return part(draw)
-  const guess = volume ? '' : ', as it does for a persistent volume'
-  return note(`A link leads out of the sandbox here${guess}. The agent serves no file behind such a link.`)
+  const { made, problem } = attempt(draw)
+  // Without the master's proxy, the browser learns neither the status nor the text of a refusal.
+  if (volume && !made && problem && (!problem.status || LEAVES_SANDBOX.test(problem.message))) {
+    return note('The agent does not serve these files. That is expected if it has linked the volume into the sandbox.')
+  }
+  if (!LEAVES_SANDBOX.test(problem?.message)) return part(draw)
+  return note('A link leads out of the sandbox here, as it does for a persistent volume. The agent serves no file behind such a link.')
 }
 
 // The persistent volume that has this path, if the reader may know that.
@@ -52,12 +56,15 @@ function breadcrumbs(agent, path) {
 
 function directory(id, path) {
   const agent = registeredAgent(id)
-  const isDirectory = (entry) => entry.mode.startsWith('d')
-  // The agent shows a link as such only if it cannot follow it.
   const isFile = (entry) => entry.mode.startsWith('-')
-  const open = (e) => [
-    link(['agents', id, 'browse'], isDirectory(e) ? `${base(e.path)}/` : base(e.path), isDirectory(e) ? { path: e.path } : { file: e.path }),
-    e.mode.startsWith('l') && h('span', { class: 'quiet' }, volumeAt(id, e.path) ? ' (persistent volume)' : ' (link to nothing in the sandbox)')]
+  function open(e) {
+    // The agent shows a link as such only if it does not follow it.
+    if (e.mode.startsWith('l') && !volumeAt(id, e.path)) {
+      return [base(e.path), h('span', { class: 'quiet' }, ' (link to nothing in the sandbox)')]
+    }
+    const isFolder = /^[dl]/.test(e.mode)
+    return link(['agents', id, 'browse'], isFolder ? `${base(e.path)}/` : base(e.path), isFolder ? { path: e.path } : { file: e.path })
+  }
   return table('files', [
     { name: 'Name', kind: 'name', value: (e) => base(e.path), show: open },
     { name: 'Size', kind: 'number', value: (e) => e.size, show: (e) => isFile(e) && bytes(e.size) },
