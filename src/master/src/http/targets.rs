@@ -50,7 +50,7 @@ async fn show(context: Arc<Context>, request: Request) -> Response {
     let bodies = context.handle.bodies.clone();
     let work = move || {
         let state = context.handle.state_of_leader(state);
-        Bytes::from(targets(&state, &viewer, &context.cache))
+        targets(&state, &viewer, &context.cache)
     };
     match bodies.body(what, work).await {
         Ok(body) => Response::json(body, None),

@@ -3,13 +3,14 @@
 mod endpoint;
 
 use std::collections::HashMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::LazyLock;
 
-use master_core::state::{Framework, Task};
+use bytes::Bytes;
+use master_core::state::{Agent, Framework, Task};
 use master_core::{Resources, State};
 use memchr::memmem::Finder;
-use proto::json;
+use proto::json::{self, Object};
 use proto::mesos::{self, TaskState};
 use proto::numbers::mesos::task;
 use resources::Ranges;
@@ -17,7 +18,6 @@ use resources::Ranges;
 use self::endpoint::Endpoint;
 pub use self::endpoint::WrongLabel;
 use super::cache::Cache;
-use super::entities::extended;
 use super::viewer::Viewer;
 use crate::doctor::read_definition;
 
@@ -32,23 +32,27 @@ pub struct Request {
 pub struct Target {
     port: u16,
     is_held_by_task: bool,
-    /// A JSON object.
-    labels: String,
+    /// Its part of the body: the port, and the labels that depend only on the task.
+    text: String,
 }
 
 impl Request {
     pub(super) fn of(task: &Task) -> Option<Self> {
-        let mut fields = task.fields();
-        fields.below(task::LABELS);
-        KEYS.find({ fields }.bytes(task::LABELS)?)?;
+        let mut rest = task.fields();
+        rest.below(task::LABELS);
+        KEYS.find({ rest }.bytes(task::LABELS)?)?;
 
         let held = task.resources.ports().unwrap_or_default();
-        let endpoint = Endpoint::of(&fields.decode::<mesos::Task>(), &held).transpose()?;
+        let endpoint = Endpoint::of(&rest.decode::<mesos::Task>(), &held).transpose()?;
         let service = read_definition(task).0.service();
         let target = endpoint.map(|endpoint| Target {
             port: endpoint.port,
             is_held_by_task: has(&held, endpoint.port),
-            labels: labels(task, &service, &endpoint),
+            text: format!(
+                r#"{}"],"labels":{{{}"#,
+                endpoint.port,
+                labels(task, &service, &endpoint)
+            ),
         });
         Some(Self { service, target })
     }
@@ -73,7 +77,7 @@ impl Request {
 /// Prometheus drops the `__meta` labels unless a rule copies them. An ID in the series would end
 /// them at each restart of a replica, also of one with a fixed port.
 fn labels(task: &Task, service: &str, endpoint: &Endpoint) -> String {
-    json::object(|labels| {
+    fields(|labels| {
         labels.field("service", service);
         labels.optional("role", task.role());
         labels.optional("__metrics_path__", endpoint.path.as_deref());
@@ -81,6 +85,12 @@ fn labels(task: &Task, service: &str, endpoint: &Endpoint) -> String {
         labels.field("__meta_mesos_framework_id", task.framework_id.as_str());
         labels.field("__meta_mesos_task_id", task.id.as_str());
     })
+}
+
+/// The fields of a JSON object, without its braces.
+fn fields(write: impl FnOnce(&mut Object<'_>)) -> String {
+    let object = json::object(write);
+    object[1..object.len() - 1].to_owned()
 }
 
 fn has(ports: &Ranges, port: u16) -> bool {
@@ -97,41 +107,50 @@ fn executor_ports(task: &Task, framework: &Framework, viewer: &Viewer) -> Ranges
     ports.unwrap_or_default()
 }
 
-/// The body. A task that is unhealthy or stopping is listed too, because its figures say why.
-pub fn targets(state: &State, viewer: &Viewer, cache: &Cache) -> String {
-    // Many tasks share an agent, and the state's map is slower.
-    let mut machines = HashMap::new();
-    let mut labels = String::new();
-    let frameworks = state.frameworks.values();
-    json::array(|groups| {
-        for framework in frameworks.filter(|one| viewer.sees_framework(&one.info)) {
-            for (task, request) in cache.labeled.of(framework).requests {
-                let machine = || machine(state, task);
-                if matches!(task.state, TaskState::TaskRunning | TaskState::TaskKilling)
-                    && viewer.sees_task(task, &framework.info)
-                    && let Ok(target) = request.target(task, framework, viewer)
-                    && let Some((ip, hostname)) = *machines
-                        .entry(task.agent_id.as_str())
-                        .or_insert_with(machine)
-                {
-                    labels.clear();
-                    extended(&mut labels, &target.labels, |labels| {
-                        labels.field("hostname", hostname);
-                        labels.field("__meta_mesos_framework_name", &framework.info.name);
-                    });
-                    let address = SocketAddr::new(ip, target.port).to_string();
-                    groups.object(|group| {
-                        group.array("targets", |all| all.element(&address));
-                        group.raw("labels", &labels);
-                    });
-                }
-            }
-        }
-    })
+/// An agent's parts of the body.
+struct Machine {
+    /// Up to the port.
+    start: String,
+    labels: String,
 }
 
-/// The address and the host name of the task's agent.
-fn machine<'a>(state: &'a State, task: &Task) -> Option<(IpAddr, &'a str)> {
-    let agent = state.agents.get(&task.agent_id)?;
-    Some((agent.pid.address.ip(), agent.info.hostname()))
+impl Machine {
+    fn of(agent: &Agent) -> Self {
+        let address = SocketAddr::new(agent.pid.address.ip(), 0).to_string();
+        Self {
+            start: format!(r#"{{"targets":["{}"#, address.trim_end_matches('0')),
+            labels: fields(|labels| labels.field("hostname", agent.info.hostname())),
+        }
+    }
+}
+
+/// The body, which is joined from texts that are each serialized once:
+/// `[{"targets":["IP:PORT"],"labels":{TASK'S,AGENT'S,FRAMEWORK'S}},...]`.
+///
+/// A task that is unhealthy or stopping is listed too, because its figures say why.
+pub fn targets(state: &State, viewer: &Viewer, cache: &Cache) -> Bytes {
+    let mut machines = HashMap::new();
+    let (mut body, mut separator) = (cache.buffer(0), "");
+    body.push('[');
+
+    let frameworks = state.frameworks.values();
+    for framework in frameworks.filter(|one| viewer.sees_framework(&one.info)) {
+        let name = &framework.info.name;
+        let of_framework = fields(|labels| labels.field("__meta_mesos_framework_name", name));
+        for (task, request) in cache.labeled.of(framework).requests {
+            let read = || state.agents.get(&task.agent_id).map(|one| Machine::of(one));
+            if matches!(task.state, TaskState::TaskRunning | TaskState::TaskKilling)
+                && viewer.sees_task(task, &framework.info)
+                && let Ok(target) = request.target(task, framework, viewer)
+                && let Some(machine) = machines.entry(&task.agent_id).or_insert_with(read)
+            {
+                let (start, of_machine) = (&*machine.start, &*machine.labels);
+                body.extend([separator, start, &target.text]);
+                body.extend([",", of_machine, ",", &of_framework, "}}"]);
+                separator = ",";
+            }
+        }
+    }
+    body.push(']');
+    cache.body(body)
 }
