@@ -118,7 +118,7 @@ impl Runs {
         }
 
         let is_occupied = adopted.is_some() || scheduler.has_task();
-        let mut inputs = Vec::from_iter(adopted.map(Input::AdoptRun));
+        let mut inputs = Vec::from_iter(adopted.map(Box::new).map(Input::AdoptRun));
         if self.take_due_slot(now, is_occupied) {
             inputs.push(Input::BeginRun);
         }

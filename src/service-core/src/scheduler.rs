@@ -105,7 +105,7 @@ pub enum Input {
     /// Launch another single task, as the next run of a job.
     BeginRun,
     /// Follow this task as the single one.
-    AdoptRun(Task),
+    AdoptRun(Box<Task>),
     /// Kill the single task.
     Interrupt,
     Tick,
@@ -310,7 +310,7 @@ impl Scheduler {
             }
             Input::Agents(agents) => self.set_agents(agents),
             Input::BeginRun => self.begin_run(),
-            Input::AdoptRun(task) => self.adopt_run(task),
+            Input::AdoptRun(task) => self.adopt_run(*task),
             Input::Interrupt => {
                 self.goal = Goal::Stop;
                 self.next_reconciliation = now;

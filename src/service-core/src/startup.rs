@@ -52,7 +52,7 @@ pub enum Decision<'a> {
     Await(Vec<&'a Agent>),
     /// The framework now belongs to another process.
     Leave(&'a Framework),
-    Subscribe(Subscription),
+    Subscribe(Box<Subscription>),
 }
 
 pub struct Subscription {
@@ -140,7 +140,7 @@ impl Service {
         Ok(match choice {
             _ if !awaited.is_empty() => Decision::Await(awaited),
             Choice::Leave(found) => Decision::Leave(found),
-            _ => Decision::Subscribe(subscription),
+            _ => Decision::Subscribe(Box::new(subscription)),
         })
     }
 

@@ -205,7 +205,7 @@ impl<H: Host> Service<'_, H> {
                         history: self.member.map(Member::history).unwrap_or_default(),
                         ..subscription.start
                     };
-                    return Ok(Ok(subscription));
+                    return Ok(Ok(*subscription));
                 }
                 Ok(Decision::Leave(found)) => return Ok(Err(End::Displaced(found.clone().into()))),
                 Ok(Decision::Await(agents)) => {

@@ -266,7 +266,7 @@ fn a_service_that_was_stopped_keeps_its_stored_image() {
     let [stopped, resumed] =
         [0, 1].map(|count| Definition::of(&format!("--name web --replicas {count} --image shop")));
     let subscribe = |definition, lists: &Lists| match alone(definition).decide(lists, None) {
-        Ok(Decision::Subscribe(subscription)) => subscription,
+        Ok(Decision::Subscribe(subscription)) => *subscription,
         _ => panic!("it does not subscribe"),
     };
     assert!(!subscribe(&resumed, &lists(&[], "")).start.was_stopped);

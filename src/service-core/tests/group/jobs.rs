@@ -102,7 +102,7 @@ impl Simulation {
 }
 
 fn run(seed: u64, is_traced: bool) -> Simulation {
-    let mut all = Simulation::of_job(seed, is_traced, seed % 8 != 0);
+    let mut all = Simulation::of_job(seed, is_traced, !seed.is_multiple_of(8));
     let mut faults = OUTAGES.to_vec();
     faults.push(Simulation::change_job);
     // Without a record, only the clock keeps a slot from running twice.

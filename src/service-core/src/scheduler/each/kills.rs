@@ -19,7 +19,7 @@ enum Step {
     RemoveDuplicates(Vec<String>),
     Replace(String),
     /// The update cannot replace this old replica.
-    Keep(Task),
+    Keep(Box<Task>),
     Nothing,
 }
 
@@ -39,7 +39,7 @@ impl Scheduler {
                     false => Report::UpdateWaits,
                 };
                 self.confirmation = Confirmation::default();
-                self.report_wait(task.agent.clone(), report(task));
+                self.report_wait(task.agent.clone(), report(*task));
             }
             _ => self.kill_once_confirmed(wanted),
         }
@@ -145,7 +145,7 @@ impl Scheduler {
             Some(task) => Step::Replace(task.id.clone()),
             None => {
                 let kept = old.iter().find(|task| !is_retired(task) && !may_go(task));
-                kept.map_or(Step::Nothing, |task| Step::Keep((*task).clone()))
+                kept.map_or(Step::Nothing, |task| Step::Keep(Box::new((*task).clone())))
             }
         }
     }
