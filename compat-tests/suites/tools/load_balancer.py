@@ -149,7 +149,12 @@ def test_a_pod_is_served_and_keeps_the_clients_of_its_ports_last_holder_out(site
 
         # Nobody acknowledges TASK_KILLING, so the master sends no event for the end.
         process.kill()
-        site.mesos(f"task kill {site.tasks('web')[0]['id']} --yes")
+        (replica,) = site.tasks("web")
+        if target == "ours":
+            site.mesos(f"task kill {replica['id']} --yes")
+        else:
+            # Apache Mesos cannot kill a single task.
+            site.mesos(f"framework teardown {replica['framework_id']} --yes")
         eventually(lambda: site.tasks("web")[0]["state"] == "TASK_KILLED", 120, interval=0.3)
 
         batch = Batch(site.master.address, "admin")
