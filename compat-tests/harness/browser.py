@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from . import secured
 from .ports import free_port
 from .waiting import Timeout, eventually
 
@@ -125,6 +126,7 @@ def chromium() -> Iterator[Browser]:
 @pytest.fixture
 def window(chromium: Browser) -> Iterator[Browser]:
     """A new tab, in which no script may fail."""
+    secured.needs_open_cluster("the browser has no certificate")
     yield chromium
     complaints = [text for text in chromium.complaints() if re.search("Uncaught|TypeError|ReferenceError|Content Security", text)]
     chromium.new_tab(close=True)
