@@ -194,6 +194,10 @@ impl Haproxy {
             Ok(Ok(_)) => {
                 Log::default().line(&format!("Replacing HAProxy, which has failed: {error}"))
             }
+            // Its sockets close before it has ended, and its exit status is the better cause.
+            Ok(Err(_)) if timeout(BRIEF_TIMEOUT, process.child.wait()).await.is_ok() => {
+                self.forget_exited_process();
+            }
             _ => self.current.take()?.kill(&error).await,
         }
         None
