@@ -86,7 +86,7 @@ def test_a_drain_kills_the_replica_when_the_other_tasks_have_ended(site):
 
     site.drain("node1")
     eventually(lambda: states()["db"] == "TASK_KILLING", SECONDS, interval=0.2)
-    site.nodes["node1"].agent.restart()
+    site.nodes["node1"].agent.restart(executor_reregistration_timeout="15secs")
     done.touch()
     eventually(lambda: states()["monitor"] == "TASK_KILLED", SECONDS, interval=0.2)
 
