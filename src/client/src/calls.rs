@@ -22,7 +22,8 @@ pub enum Read<'a> {
     GetOperations,
     GetQuota,
     GetState,
-    GetStateIn(Scope<'a>),
+    /// Our master leaves out the fields that do not decide the state of a service.
+    GetBriefState(Scope<'a>),
     GetTasks,
     GetTasksIn(Scope<'a>),
     GetWeights,
@@ -117,7 +118,7 @@ impl Read<'_> {
             Self::GetMaster => ("GET_MASTER", None),
             Self::GetOperations => ("GET_OPERATIONS", None),
             Self::GetQuota => ("GET_QUOTA", None),
-            Self::GetState | Self::GetStateIn(_) => ("GET_STATE", None),
+            Self::GetState | Self::GetBriefState(_) => ("GET_STATE", None),
             Self::GetTasks | Self::GetTasksIn(_) => ("GET_TASKS", None),
             Self::GetWeights => ("GET_WEIGHTS", None),
             Self::WaitContainer(id) => (
@@ -126,9 +127,11 @@ impl Read<'_> {
             ),
         };
         let mut call = Encoded::new(name, arguments);
-        if let Self::GetStateIn(scope) | Self::GetTasksIn(scope) = self {
-            call.query = scope.url("", &[]);
-        }
+        call.query = match self {
+            Self::GetBriefState(scope) => scope.url("", &[("brief", Some("true"))]),
+            Self::GetTasksIn(scope) => scope.url("", &[]),
+            _ => String::new(),
+        };
         call
     }
 }

@@ -1,6 +1,6 @@
 //! Typed reads of the read-only endpoints, which many clusters leave open while the v1 API requires credentials.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -215,6 +215,28 @@ impl Server {
     pub async fn tasks_in(&self, scope: Scope<'_>) -> Result<Vec<Task>, Failure> {
         self.tasks_at(scope, ("framework_id", scope.framework), ALL)
             .await
+    }
+
+    /// The number of all that the master remembers, by the name of their state.
+    pub async fn task_counts(&self) -> Result<BTreeMap<String, usize>, Failure> {
+        #[derive(Deserialize)]
+        struct Counted {
+            state: String,
+        }
+        /// Apache Mesos ignores `counts`, and lists the tasks.
+        #[derive(Deserialize)]
+        struct Listed {
+            #[serde(default)]
+            task_counts: BTreeMap<String, usize>,
+            #[serde(default)]
+            tasks: Vec<Counted>,
+        }
+        let path = format!("/master/tasks?limit={ALL}&counts=true");
+        let mut listed: Listed = self.get(&path).await?;
+        for task in listed.tasks {
+            *listed.task_counts.entry(task.state).or_default() += 1;
+        }
+        Ok(listed.task_counts)
     }
 
     /// Whether the master remembers any task.

@@ -438,6 +438,13 @@ impl Server {
             .await
     }
 
+    /// The same, but the first event may have only what concerns services and their ports.
+    pub async fn subscribe_for_ports(&self) -> Result<Answer, Failure> {
+        let mut call = Encoded::new("SUBSCRIBE", None);
+        call.query = "?brief=ports".to_owned();
+        self.post(Effect::Read, call).await
+    }
+
     /// The whole response, as a message.
     pub async fn call<M: prost::Name + Default>(&self, call: Read<'_>) -> Result<M, Failure> {
         self.message(&self.response_to(call).await?)

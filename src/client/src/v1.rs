@@ -14,16 +14,21 @@ use crate::{Failure, Read, Scope, Server};
 impl Server {
     /// GET_STATE of a master.
     pub async fn cluster_state(&self) -> Result<ClusterState, Failure> {
-        self.cluster_state_in(Scope::default()).await
+        self.state_from(Read::GetState).await
     }
 
-    /// With all frameworks and recovering agents.
-    pub async fn cluster_state_in(&self, scope: Scope<'_>) -> Result<ClusterState, Failure> {
+    /// With all frameworks and recovering agents. It may have only what
+    /// [`ClusterState::observation`] needs.
+    pub async fn brief_state_in(&self, scope: Scope<'_>) -> Result<ClusterState, Failure> {
+        self.state_from(Read::GetBriefState(scope)).await
+    }
+
+    async fn state_from(&self, call: Read<'_>) -> Result<ClusterState, Failure> {
         #[derive(Deserialize)]
         struct Response {
             get_state: Parts,
         }
-        let response: Response = self.query(Read::GetStateIn(scope)).await?;
+        let response: Response = self.query(call).await?;
         let parts = response.get_state;
         let Agents {
             agents,

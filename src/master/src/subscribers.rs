@@ -19,6 +19,7 @@ use tokio::time::{Interval, interval};
 
 use crate::outlet::Outlet;
 use crate::views::answer::Answer;
+use crate::views::brief::Brief;
 use crate::views::cache::Cache;
 use crate::views::viewer::Viewer;
 use crate::views::{building, model, operator};
@@ -36,6 +37,8 @@ pub struct NewSubscriber {
     pub content_type: ContentType,
     /// What is shown to it.
     pub viewer: Viewer,
+    /// Applies only to the first event.
+    pub brief: Option<Brief>,
     /// Completes when `viewer` is no longer valid, which ends the stream.
     pub outdated: std::pin::Pin<Box<dyn Future<Output = ()> + Send>>,
 }
@@ -163,8 +166,8 @@ impl Hub {
 
 /// Writes the state that one subscriber's stream begins with, and its heartbeats.
 async fn serve(subscriber: NewSubscriber, state: Arc<State>, cache: Arc<Cache>, mut dropped: oneshot::Receiver<()>) {
-    let NewSubscriber { outlet, content_type, viewer, mut outdated } = subscriber;
-    let first = building::build(move || subscribed(&state, &viewer, &cache, content_type)).await;
+    let NewSubscriber { outlet, content_type, viewer, brief, mut outdated } = subscriber;
+    let first = building::build(move || subscribed(&state, &viewer, &cache, content_type, brief)).await;
     let Ok(first) = first else { return };
     let mut heartbeat = Writer::default();
     heartbeat.enumeration(number::TYPE, event::Type::Heartbeat as i32);
@@ -188,13 +191,22 @@ fn ticks() -> Interval {
     interval(HEARTBEAT)
 }
 
-fn subscribed(state: &Arc<State>, viewer: &Viewer, cache: &Cache, content_type: ContentType) -> Bytes {
+fn subscribed(
+    state: &Arc<State>,
+    viewer: &Viewer,
+    cache: &Cache,
+    content_type: ContentType,
+    brief: Option<Brief>,
+) -> Bytes {
     let interval = HEARTBEAT.as_secs_f64();
     let text = match content_type {
         ContentType::Json => json::object(|o| {
             o.field("type", "SUBSCRIBED");
             o.object("subscribed", |o| {
-                o.object("get_state", |o| operator::get_state(&mut Answer::Json(o), state, viewer, cache));
+                o.object("get_state", |o| match brief {
+                    Some(brief) => brief.write(o, state, viewer),
+                    None => operator::get_state(&mut Answer::Json(o), state, viewer, cache),
+                });
                 o.field("heartbeat_interval_seconds", &interval);
             });
         })

@@ -9,13 +9,16 @@
 //! * [`maintenance`]: the maintenance schedule and quota.
 //! * [`viewer`]: what of it one reader may see.
 //! * [`scope`]: what of it one reader asks for.
+//! * [`brief`]: which fields of it one reader asks for.
 //! * [`building`]: where they are built.
 //! * [`cache`]: what is kept of one for the next.
 //! * [`lists`]: how long lists are cached.
+//! * [`readings`]: how what was read from a task is cached.
 //! * [`targets`]: the tasks that Prometheus should scrape, which [`labeled`] finds.
 //! * [`page`]: a body that shares cached text.
 
 pub mod answer;
+pub mod brief;
 pub mod building;
 pub mod cache;
 pub mod endpoints;
@@ -27,6 +30,7 @@ pub mod model;
 pub mod offer_constraints;
 pub mod operator;
 pub mod page;
+pub mod readings;
 pub mod roles;
 pub mod scope;
 pub mod summary;

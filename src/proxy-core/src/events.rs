@@ -1,7 +1,8 @@
 //! The events of the operator API in JSON, with only the fields that the proxy uses.
 //!
 //! The first event describes the whole cluster, and serde skips the rest of it without storing it.
-//! The generated messages would also refuse the enum values of forks.
+//! The generated messages would also refuse the enum values of forks. Our master sends little else
+//! in that event, so a new field must also be added to `master/src/views/brief.rs`.
 
 use serde::Deserialize;
 

@@ -23,6 +23,7 @@ use crate::outlet::Outlet;
 use crate::shell::{Handle, PeerInput};
 use crate::subscribers::NewSubscriber;
 use crate::transport::Transport;
+use crate::views::brief::Brief;
 use crate::views::operator::{self, Read};
 use crate::views::scope::Scope;
 use crate::views::viewer::Viewer;
@@ -149,11 +150,14 @@ async fn read(context: &Context, state: Arc<State>, read: Read, accepted: Conten
         _ => Scope::default(),
     };
     let (viewer, handle, cache) = (asker.viewer(), context.handle.clone(), context.cache.clone());
-    let body = context.handle.bodies.body(format!("{read:?} {scope:?} {accepted:?} {:?}", asker.principal), move || {
+    let brief = Brief::of(&request.query).filter(|_| read == Read::State);
+    let what = format!("{read:?} {scope:?} {brief:?} {accepted:?} {:?}", asker.principal);
+    let body = context.handle.bodies.body(what, move || {
         let state = handle.state_of_leader(state);
-        scope.view(&state, &viewer, &cache, |state, cache| match accepted {
-            ContentType::Protobuf => operator::to_protobuf(read, state, &viewer, cache),
-            ContentType::Json | ContentType::RecordIo => operator::to_json(read, state, &viewer, cache),
+        scope.view(&state, &viewer, &cache, |state, cache| match (accepted, brief) {
+            (ContentType::Protobuf, _) => operator::to_protobuf(read, state, &viewer, cache),
+            (_, Some(brief)) => operator::brief_state(brief, state, &viewer, cache),
+            (_, None) => operator::to_json(read, state, &viewer, cache),
         })
     });
     match body.await {
@@ -232,7 +236,9 @@ async fn subscribe(handle: &Handle, request: &Request, accepted: ContentType, as
     let (client, viewer) = (request.client, asker.viewer());
     let (transport, response) = Transport::stream(accepted);
     let outlet = Outlet::waiting(format!("the operator at {client}"), transport);
-    if handle.submit(Source::Client(client), 0, PeerInput::Subscribe(NewSubscriber { outlet, content_type: accepted, viewer, outdated })).await {
+    let brief = Brief::of(&request.query);
+    let subscriber = NewSubscriber { outlet, content_type: accepted, viewer, brief, outdated };
+    if handle.submit(Source::Client(client), 0, PeerInput::Subscribe(subscriber)).await {
         response
     } else {
         Response::service_unavailable("The master is shutting down")

@@ -96,7 +96,7 @@ async fn an_operator_is_not_told_again_what_his_first_record_shows() {
     let (shell, handle) = shell(config).await;
     let (transport, response) = crate::transport::Transport::stream(ContentType::Json);
     let outlet = crate::outlet::Outlet::waiting(String::new(), transport);
-    let subscriber = NewSubscriber { outlet, content_type: ContentType::Json, viewer, outdated: Box::pin(std::future::pending()) };
+    let subscriber = NewSubscriber { outlet, content_type: ContentType::Json, viewer, brief: None, outdated: Box::pin(std::future::pending()) };
     let inputs = [
         Input::Event(Event::Elected),
         Input::Event(Event::RegistryRecovered(Box::default())),

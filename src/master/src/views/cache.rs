@@ -9,8 +9,10 @@ use master_core::ids::AgentId;
 use master_core::state::{Agent, Task};
 use proto::mesos::ExecutorInfo;
 
-use super::labeled::LabeledTasks;
+use super::labeled::TaskLabels;
 use super::lists::Lists;
+use super::readings::Readings;
+use super::scope::Services;
 
 /// What nobody has asked for during a whole period is freed at its end.
 const PERIOD: Duration = Duration::from_secs(60);
@@ -32,7 +34,8 @@ pub struct Cache {
     pub(super) api_agents: Lists<Agent>,
     /// Agents as fields of the operator API's `GetAgents`.
     pub(super) encoded_agents: Lists<Agent, (), Vec<u8>>,
-    pub(crate) labeled: LabeledTasks,
+    pub(crate) labeled: Readings<TaskLabels>,
+    pub(super) services: Readings<Services>,
     spare: Spare,
 }
 
@@ -54,6 +57,7 @@ impl Cache {
             api_agents,
             encoded_agents,
             labeled,
+            services,
             spare,
         } = self;
         [tasks, api_tasks].into_iter().for_each(Lists::expire);
@@ -63,6 +67,7 @@ impl Cache {
         executors.expire();
         encoded_agents.expire();
         labeled.expire();
+        services.expire();
         spare.take();
     }
 

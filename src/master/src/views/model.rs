@@ -13,24 +13,35 @@ use resources::{Form, to_endpoint_format};
 
 /// Writes a registered agent: a `GetAgents.Agent`.
 pub fn agent(writer: &mut Writer, agent: &Agent) {
-    let time = |writer: &mut Writer, field, time: Option<WallTime>| {
-        time.iter().for_each(|time| writer.made(field, &time.to_time_info()));
-    };
     writer.bytes(number::AGENT_INFO, agent.info.fields().rest());
-    writer.bool(number::ACTIVE, agent.active);
-    writer.string(number::VERSION, &agent.version);
-    writer.string(number::PID, &agent.pid.to_string());
-    time(writer, number::REGISTERED_TIME, Some(agent.registered_time));
-    time(writer, number::REREGISTERED_TIME, agent.reregistered_time);
+    agent_session(writer, agent);
     agent.total_resources.encode(writer, number::TOTAL_RESOURCES, Form::Endpoint);
     agent.total_used_resources().encode(writer, number::ALLOCATED_RESOURCES, Form::Endpoint);
     agent.offered_resources.encode(writer, number::OFFERED_RESOURCES, Form::Endpoint);
     agent.capabilities.to_proto().iter().for_each(|capability| writer.made(number::CAPABILITIES, capability));
     let providers = agent.resource_providers.iter().filter_map(|(id, provider)| provider_of(agent, id, provider));
     providers.for_each(|provider| writer.made(number::RESOURCE_PROVIDERS, &provider));
+    agent_drain(writer, agent);
+}
+
+/// The fields of [`agent`] before its resources.
+pub(super) fn agent_session(writer: &mut Writer, agent: &Agent) {
+    writer.bool(number::ACTIVE, agent.active);
+    writer.string(number::VERSION, &agent.version);
+    writer.string(number::PID, &agent.pid.to_string());
+    time(writer, number::REGISTERED_TIME, Some(agent.registered_time));
+    time(writer, number::REREGISTERED_TIME, agent.reregistered_time);
+}
+
+/// The last fields of [`agent`].
+pub(super) fn agent_drain(writer: &mut Writer, agent: &Agent) {
     writer.bool(number::DEACTIVATED, agent.deactivated);
     agent.drain_info.iter().for_each(|drain| writer.made(number::DRAIN_INFO, drain));
     time(writer, number::ESTIMATED_DRAIN_START_TIME, agent.estimated_drain_start);
+}
+
+fn time(writer: &mut Writer, field: u32, time: Option<WallTime>) {
+    time.iter().for_each(|time| writer.made(field, &time.to_time_info()));
 }
 
 /// A resource provider, with what it has after the operations that were accepted.

@@ -13,6 +13,7 @@ use proto::{Writer, json};
 use validation::secrets::Redact;
 
 use super::answer::Answer;
+use super::brief::Brief;
 use super::cache::Cache;
 use super::viewer::Viewer;
 use super::{building, model, roles};
@@ -33,6 +34,16 @@ pub enum Read {
 pub fn to_json(read: Read, state: &Arc<State>, viewer: &Viewer, cache: &Cache) -> Bytes {
     let mut text = cache.buffer(building::room(state));
     json::write_object(&mut text, |object| answer(&mut Answer::Json(object), read, state, viewer, cache));
+    cache.body(text)
+}
+
+/// The brief answer to GET_STATE, as JSON.
+pub fn brief_state(brief: Brief, state: &Arc<State>, viewer: &Viewer, cache: &Cache) -> Bytes {
+    let mut text = cache.buffer(building::room(state) / 4);
+    json::write_object(&mut text, |object| {
+        object.field("type", Type::GetState.as_str_name());
+        object.object("get_state", |object| brief.write(object, state, viewer));
+    });
     cache.body(text)
 }
 

@@ -13,6 +13,7 @@ use outcomes::drain::possible_names;
 use resources::Resource;
 
 use super::cache::Cache;
+use super::readings::{FromTask, Readings};
 use super::viewer::Viewer;
 use super::{entities, model};
 use crate::doctor::read_definition;
@@ -29,6 +30,9 @@ pub struct Scope {
     /// It may be a replica of a service that has a task on the agent with this ID.
     around_agent: Option<String>,
 }
+
+/// The services of which a task may be a replica. The first is the one that it is listed under.
+pub struct Services(Box<[String]>);
 
 /// Which agents `/slaves` lists. An agent must satisfy all conditions that are present.
 pub struct AgentFilter<'a> {
@@ -104,29 +108,25 @@ impl Scope {
             return view(state, cache);
         }
         // The ACLs come first, or the list of agents would show where a hidden task runs.
-        let narrowed = self.narrow(&viewer.frameworks(state));
+        let narrowed = self.narrow(&viewer.frameworks(state), &cache.services);
         // Parts of lists would displace the whole ones, which other readers poll.
         view(&Arc::new(narrowed), &Cache::default())
     }
 
     /// All frameworks and recovered agents stay. A registered agent stays for a task on it.
-    fn narrow(&self, state: &State) -> State {
+    fn narrow(&self, state: &State, services: &Readings<Services>) -> State {
         let nearby = self.around_agent.as_deref();
         let nearby = nearby.map(|agent| services_on(state, agent));
-        let has = |task: &Arc<Task>| {
-            let is_nearby =
-                |all: &HashSet<_>| services_of(task).iter().any(|one| all.contains(one));
-            self.has(task) && nearby.as_ref().is_none_or(is_nearby)
-        };
+        let narrow = |framework| self.narrow_framework(framework, services, nearby.as_ref());
 
         let mut narrowed = state.clone();
         let frameworks = state.frameworks.iter();
         narrowed.frameworks = frameworks
-            .map(|(id, framework)| (id.clone(), self.narrow_framework(framework, has)))
+            .map(|(id, framework)| (id.clone(), narrow(framework)))
             .collect();
         for (id, framework) in state.completed_frameworks.iter() {
             if let Some(entry) = narrowed.completed_frameworks.get_mut(id) {
-                *entry = self.narrow_framework(framework, has);
+                *entry = narrow(framework);
             }
         }
 
@@ -142,14 +142,31 @@ impl Scope {
     fn narrow_framework(
         &self,
         framework: &Framework,
-        has: impl Fn(&Arc<Task>) -> bool,
+        services: &Readings<Services>,
+        nearby: Option<&HashSet<String>>,
     ) -> Arc<Framework> {
         let is_chosen = allows(&self.framework, framework.id.as_str());
-        let has = |task: &Arc<Task>| is_chosen && has(task);
+        let selects_services = self.service.is_some() || nearby.is_some();
+        let has_service = |Services(names): &Services| {
+            (self.service.as_ref()).is_none_or(|service| names.first() == Some(service))
+                && nearby.is_none_or(|all| names.iter().any(|name| all.contains(name)))
+        };
+        let has = |task: &Arc<Task>| {
+            is_chosen && self.has(task) && (!selects_services || has_service(&Services::read(task)))
+        };
+
+        let mut live = Vec::new();
+        if is_chosen && selects_services {
+            services.visit(framework, |task, services| {
+                live.extend((has_service(services) && self.has(task)).then_some(task));
+            });
+        } else {
+            live.extend(framework.tasks.values().filter(|task| has(task)));
+        }
 
         let mut narrowed = framework.clone();
-        let tasks = framework.tasks.iter().filter(|(_, task)| has(task));
-        narrowed.tasks = tasks.map(|(id, one)| (id.clone(), one.clone())).collect();
+        let live = live.into_iter().map(|task| (task.id.clone(), task.clone()));
+        narrowed.tasks = live.collect();
         narrowed.unreachable_tasks.retain(has);
         narrowed.completed_tasks.retain(has);
         narrowed.executors.clear();
@@ -158,12 +175,17 @@ impl Scope {
         Arc::new(narrowed)
     }
 
+    /// The conditions other than the framework and the service.
     fn has(&self, task: &Task) -> bool {
-        let is_replica = |service: &String| *service == read_definition(task).0.service();
         allows(&self.task, task.id.as_str())
             && allows(&self.agent, task.agent_id.as_str())
-            && self.service.as_ref().is_none_or(is_replica)
             && (self.containing.as_deref()).is_none_or(|part| contains(task, part))
+    }
+}
+
+impl FromTask for Services {
+    fn read(task: &Task) -> Self {
+        Self(possible_names(&read_definition(task).0).into())
     }
 }
 
@@ -172,14 +194,10 @@ fn contains(task: &Task, part: &str) -> bool {
     task.id.contains(part) || task.name.contains(part) || task.service().contains(part)
 }
 
-fn services_of(task: &Task) -> Vec<String> {
-    possible_names(&read_definition(task).0)
-}
-
 fn services_on(state: &State, agent: &str) -> HashSet<String> {
     let tasks = model::all_frameworks(state).flat_map(entities::all_tasks);
     let here = tasks.filter(|task| task.agent_id.as_str() == agent);
-    here.flat_map(services_of).collect()
+    here.flat_map(|task| Services::read(task).0).collect()
 }
 
 fn allows(condition: &Option<String>, id: &str) -> bool {

@@ -1,5 +1,7 @@
 //! `/tasks` (upstream: src/master/readonly_handler.cpp `tasks`).
 
+use std::collections::BTreeMap;
+
 use master_core::State;
 use master_core::state::Task;
 use proto::json;
@@ -14,11 +16,13 @@ pub struct TasksQuery {
     pub ascending: bool,
     pub framework_id: Option<String>,
     pub task_id: Option<String>,
+    /// The response has only the number of tasks in each state.
+    pub counts: bool,
 }
 
 impl Default for TasksQuery {
     fn default() -> Self {
-        Self { limit: 100, offset: 0, ascending: false, framework_id: None, task_id: None }
+        Self { limit: 100, offset: 0, ascending: false, framework_id: None, task_id: None, counts: false }
     }
 }
 
@@ -33,6 +37,7 @@ impl TasksQuery {
             ascending: get("order") == Some("asc"),
             framework_id: get("framework_id").map(str::to_owned),
             task_id: get("task_id").map(str::to_owned),
+            counts: get("counts") == Some("true"),
         }
     }
 
@@ -58,10 +63,25 @@ fn first_places(times: impl Iterator<Item = f64>, ascending: bool, count: usize)
 pub fn tasks(state: &State, query: &TasksQuery) -> String {
     let mut found: Vec<&Task> = model::all_frameworks(state).flat_map(entities::all_tasks).collect();
     found.retain(|task| query.wants(task));
+    if query.counts {
+        return counts(&found);
+    }
     let times = found.iter().map(|task| task.first_status_time);
     let places = first_places(times, query.ascending, query.offset.saturating_add(query.limit));
     json::object(|o| {
         o.array("tasks", |a| places.skip(query.offset).for_each(|place| a.object(|o| entities::task(o, found[place]))));
+    })
+}
+
+fn counts(tasks: &[&Task]) -> String {
+    let mut counts = BTreeMap::<_, u64>::new();
+    for task in tasks {
+        *counts.entry(task.state).or_default() += 1;
+    }
+    json::object(|o| {
+        o.object("task_counts", |o| {
+            counts.iter().for_each(|(state, count)| o.field(state.as_str_name(), count));
+        });
     })
 }
 

@@ -79,33 +79,38 @@ impl Command {
 fn tally<'a>(states: impl Iterator<Item = &'a str>) -> BTreeMap<String, usize> {
     let mut counts = BTreeMap::new();
     for state in states {
-        *counts
-            .entry(state.trim_start_matches("TASK_").to_lowercase())
-            .or_default() += 1;
+        *counts.entry(shown_state(state)).or_default() += 1;
     }
     counts
 }
 
+fn shown_state(state: &str) -> String {
+    state.trim_start_matches("TASK_").to_lowercase()
+}
+
 async fn status(cluster: &Cluster) -> Result<(), Failure> {
-    let (leader, snapshot) = tokio::try_join!(cluster.master.leader(), cluster.snapshot())?;
+    let (leader, all_agents, frameworks, tasks) = tokio::try_join!(
+        cluster.master.leader(),
+        cluster.agents_containing(""),
+        cluster.frameworks(),
+        cluster.master.task_counts()
+    )?;
     let health = Report::of(cluster.master.clone()).await;
     let (masters, verdict) = match &health {
         Ok(report) => (report.masters(), report.verdict()),
         Err(failure) => (format!("unknown. {failure}"), String::new()),
     };
-    let agents = tally(snapshot.agents.iter().map(|agent| agent.state.as_str()));
-    let frameworks = tally(
-        snapshot
-            .frameworks
-            .iter()
-            .map(|framework| framework.state.as_str()),
-    );
-    let tasks = tally(snapshot.tasks.iter().map(|task| task.state.as_str()));
+    let agents = tally(all_agents.iter().map(|agent| agent.state.as_str()));
+    let frameworks = tally(frameworks.iter().map(|framework| framework.state.as_str()));
+    let tasks = tasks
+        .iter()
+        .map(|(state, count)| (shown_state(state), *count));
+    let tasks: BTreeMap<_, _> = tasks.collect();
     let mut table = Table::new(&["Resource", "Total", "Allocated", "Offered"], &[]);
     let mut resources = json!({});
     for name in ["cpus", "mem", "disk", "gpus"] {
         let mut sums = [0.0; 3];
-        for agent in &snapshot.agents {
+        for agent in &all_agents {
             for (sum, amounts) in sums.iter_mut().zip([
                 &agent.resources,
                 &agent.used_resources,

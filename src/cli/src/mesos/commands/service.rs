@@ -295,7 +295,7 @@ async fn state(
     cluster: &Cluster,
     scope: Scope<'_>,
 ) -> Result<(Snapshot, Option<Failure>), Failure> {
-    match cluster.master.cluster_state_in(scope).await {
+    match cluster.master.brief_state_in(scope).await {
         Err(failure) if failure.kind == Kind::Denied => {
             Ok((cluster.snapshot_of(scope).await?, Some(failure)))
         }

@@ -118,7 +118,7 @@ impl Follower<'_> {
         let started = Instant::now();
         let mut stream = Stream {
             master,
-            response: master.subscribe().await?,
+            response: master.subscribe_for_ports().await?,
             decoder: Decoder::new(LARGEST_RESPONSE),
         };
         let cluster = self.cluster;
