@@ -164,6 +164,12 @@ def test_a_file_is_a_download_whatever_its_name(site):
     assert answer.header("X-Content-Type-Options") == "nosniff" and answer.header("Content-Security-Policy").startswith("sandbox")
 
 
+def test_a_download_of_many_pieces_is_the_file(site):
+    sandbox = site.running("head -c 9000001 /dev/urandom >large")
+    answer = http.get(site.agent.address, f"/files/download?path={sandbox}/large")
+    assert len(answer.body) == 9_000_001 and answer.body == (sandbox / "large").read_bytes()
+
+
 def mounts(site):
     return pathlib.Path(f"/proc/{site.agent.process.pid}/mountinfo").read_text()
 

@@ -1,5 +1,6 @@
 //! Turns a [`Response`] into what hyper sends: compression, files, streams.
 
+use std::collections::VecDeque;
 use std::io::{self, Read as _};
 use std::path::Path;
 use std::pin::Pin;
@@ -7,7 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use ::http::{HeaderMap, HeaderValue, header};
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use hyper::body::{Frame, SizeHint};
 use tokio::sync::mpsc;
 
@@ -18,8 +19,8 @@ use super::{Body, Parts, Response};
 const GZIP_MINIMUM: usize = 1024;
 
 /// Bytes of a file that are read at once, and pieces that wait for the client.
-const FILE_PIECE: usize = 256 * 1024;
-const FILE_PIECES: usize = 2;
+const FILE_PIECE: usize = 1024 * 1024;
+const FILE_PIECES: usize = 1;
 
 /// A body in the shape that hyper asks for.
 pub(crate) enum Sent {
@@ -89,9 +90,14 @@ async fn stream(file: tokio::fs::File) -> Option<Sent> {
     let (sender, pieces) = mpsc::channel(FILE_PIECES);
     tokio::spawn(async move {
         let mut missing = usize::try_from(left).unwrap_or(usize::MAX);
+        // The pieces that were sent are filled again: new pages cost more than the copy into them.
+        let mut used = VecDeque::new();
         while missing > 0 {
-            let read = read_piece(file.clone(), FILE_PIECE.min(missing)).await;
+            let free = used.pop_front_if(|piece: &mut Bytes| piece.is_unique());
+            let buffer = free.map(BytesMut::from).unwrap_or_default();
+            let read = read_piece(file.clone(), buffer, FILE_PIECE.min(missing)).await;
             missing -= read.as_ref().map_or(0, Bytes::len);
+            used.extend(read.iter().cloned());
             let failed = read.is_err();
             if sender.send(read).await.is_err() || failed {
                 return;
@@ -102,13 +108,18 @@ async fn stream(file: tokio::fs::File) -> Option<Sent> {
 }
 
 /// Up to `length` bytes, and at least one. tokio's files would copy each piece once more.
-async fn read_piece(file: Arc<std::fs::File>, length: usize) -> io::Result<Bytes> {
+async fn read_piece(file: Arc<std::fs::File>, mut piece: BytesMut, length: usize) -> io::Result<Bytes> {
     let read = move || {
-        let mut piece = Vec::with_capacity(length);
-        match file.take(length as u64).read_to_end(&mut piece)? {
-            0 => Err(io::ErrorKind::UnexpectedEof.into()),
-            _ => Ok(piece.into()),
-        }
+        piece.resize(length, 0);
+        let count = loop {
+            match (&*file).read(&mut piece) {
+                Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                result => break result?,
+            }
+        };
+        piece.truncate(count);
+        Ok(piece.freeze())
     };
     tokio::task::spawn_blocking(read).await?
 }
