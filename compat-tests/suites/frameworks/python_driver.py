@@ -71,6 +71,36 @@ def test_an_exception_aborts_the_driver_with_a_traceback_and_no_acknowledgement(
     never(lambda: agent.received("StatusUpdateAcknowledgementMessage"), 0.5, "an acknowledgement")
 
 
+RECONCILING = """
+        class Counting(Base):
+            seen, has_returned = [], False
+            def statusUpdate(self, driver, status):
+                self.seen.append(int(status.task_id.value))
+                if len(self.seen) == LAST:
+                    END
+                    # Further updates arrive meanwhile.
+                    time.sleep(0.3)
+                    Counting.has_returned = True
+        driver = connected(Counting())
+        ids = [pb.TaskID(value=str(number)) for number in range(500)]
+        driver.reconcileTasks([pb.TaskStatus(task_id=one, state=pb.TASK_RUNNING) for one in ids])
+        assert driver.join() == STATUS
+        assert Counting.has_returned
+        time.sleep(0.5)
+        assert Counting.seen == list(range(LAST)), Counting.seen
+"""
+
+
+@pytest.mark.parametrize("last, end, status", [
+    (500, "driver.stop()", "pb.DRIVER_STOPPED"),
+    (10, "driver.stop()", "pb.DRIVER_STOPPED"),
+    (130, "driver.abort()", "pb.DRIVER_ABORTED"),
+])
+def test_reconciled_updates_come_in_order_and_none_follows_the_end(start, last, end, status):
+    code = RECONCILING.replace("LAST", str(last)).replace("END", end).replace("STATUS", status)
+    stderr_of(start(code))
+
+
 def test_sys_exit_in_a_callback_ends_the_process(start):
     stderr_of(start("""
         class Exiting(Base):

@@ -55,7 +55,7 @@ int mesos_driver_call(mesos_driver* driver, const char* method, const mesos_valu
 mesos_event* mesos_driver_next_event(mesos_driver* driver);
 
 /* Marks the event as handled, like returning from a callback. Only then does the driver acknowledge a status update
- * implicitly, send the scheduler's calls, and produce the next event. Accepts NULL. */
+ * implicitly, and produce the next event. The scheduler's calls may wait until then. Accepts NULL. */
 void mesos_event_free(mesos_event* event);
 
 /* Closes and frees the driver, which no other thread may be using. Accepts NULL. */

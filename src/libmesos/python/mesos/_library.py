@@ -2,13 +2,13 @@
 
 import ctypes
 import os
-from ctypes import POINTER, c_char_p, c_int, c_size_t, c_void_p
+from ctypes import POINTER, c_char, c_char_p, c_int, c_size_t, c_void_p
 
 _ERROR_SIZE = 512
 
 
 class _Value(ctypes.Structure):
-    _fields_ = [("position", c_size_t), ("data", c_void_p), ("size", c_size_t)]
+    _fields_ = [("position", c_size_t), ("data", POINTER(c_char)), ("size", c_size_t)]
 
 
 class _Argument(ctypes.Structure):
@@ -92,7 +92,7 @@ class Handle(object):
         if not pointer:
             return False
         event = pointer.contents
-        handler(text(event.name), [ctypes.string_at(value.data, value.size) for value in event.values[:event.count]])
+        handler(text(event.name), [value.data[:value.size] for value in event.values[:event.count]])
         self._library.mesos_event_free(pointer)
         return True
 

@@ -1,8 +1,11 @@
 //! Hands a driver's callbacks to the thread that asks for events.
 //!
-//! The driver waits until each event is freed. This preserves the rules of direct callbacks: they run one at a
-//! time, and a status update is acknowledged only after it was handled.
+//! This preserves the rules of direct callbacks: they run one at a time, none begins after a stop
+//! or an abort, and a status update is acknowledged only after it was handled. The driver therefore
+//! waits until each event is freed. It only runs ahead of updates that are not acknowledged,
+//! because waking two threads costs more than such a callback.
 
+use std::collections::VecDeque;
 use std::ffi::CStr;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, ThreadId};
@@ -10,6 +13,8 @@ use std::time::Duration;
 
 /// The longest wait for a closed driver to send its last messages.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
+/// The scheduler's calls are not sent while the driver waits for this many callbacks.
+const MOST_AHEAD: usize = 64;
 
 /// A callback's name, and its arguments by position.
 pub struct Event {
@@ -19,19 +24,37 @@ pub struct Event {
 
 #[derive(Default)]
 struct State {
-    pending: Option<Event>,
-    /// The latest event has not been freed.
-    unfinished: bool,
+    pending: VecDeque<Event>,
+    /// An event has been read, and not freed.
+    is_handling: bool,
+    /// The driver has not waited for its latest event, or is waiting for the one behind that.
+    is_ahead: bool,
+    /// The program has stopped or aborted the driver.
+    ended: bool,
     /// Threads inside `start`, which report a failure without waiting: nobody may be reading yet.
     starting: Vec<ThreadId>,
     closed: bool,
     sender_dropped: bool,
 }
 
+impl State {
+    fn is_idle(&self) -> bool {
+        self.pending.is_empty() && !self.is_handling
+    }
+
+    /// With direct callbacks, the driver would have seen its end before it made these events.
+    fn discards(&self) -> bool {
+        self.ended && self.is_ahead
+    }
+}
+
 #[derive(Default)]
 pub struct Channel {
     state: Mutex<State>,
-    changed: Condvar,
+    /// For the threads that ask for events.
+    readable: Condvar,
+    /// For the threads that wait until all events are freed, or until the driver is gone.
+    idle: Condvar,
 }
 
 impl Channel {
@@ -40,14 +63,20 @@ impl Channel {
     }
 
     fn update(&self, change: impl FnOnce(&mut State)) {
-        change(&mut self.lock());
-        self.changed.notify_all();
+        let mut state = self.lock();
+        change(&mut state);
+        let is_idle = state.is_idle() || state.closed;
+        drop(state);
+
+        self.readable.notify_all();
+        if is_idle {
+            self.idle.notify_all();
+        }
     }
 
     /// Waits for `condition`, or until the channel is closed.
-    fn wait(&self, condition: impl Fn(&State) -> bool) -> MutexGuard<'_, State> {
-        self.changed
-            .wait_while(self.lock(), |state| !state.closed && !condition(state))
+    fn wait(&self, on: &Condvar, condition: impl Fn(&State) -> bool) -> MutexGuard<'_, State> {
+        on.wait_while(self.lock(), |state| !state.closed && !condition(state))
             .unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -61,19 +90,40 @@ impl Channel {
 
     /// Waits for an event. Returns `None` if there will be no more.
     pub fn receive(self: &Arc<Self>) -> Option<Delivery> {
-        let mut state = self.wait(|state| state.pending.is_some() || state.sender_dropped);
-        let event = state.pending.take().filter(|_| !state.closed)?;
+        let mut state = self.wait(&self.readable, |state| match state.pending.is_empty() {
+            true => state.sender_dropped,
+            false => !state.is_handling,
+        });
+        let event = state.pending.pop_front().filter(|_| !state.closed)?;
+        state.is_handling = true;
         Some(Delivery {
             event,
             channel: self.clone(),
         })
     }
 
+    /// To be called after the program has stopped or aborted the driver.
+    pub fn end(&self) {
+        self.update(|state| {
+            state.ended = true;
+            if state.discards() {
+                state.pending.clear();
+            }
+        });
+    }
+
+    /// Waits for the events that the driver has not waited for. Returns whether they are freed.
+    pub fn catch_up(&self, timeout: Duration) -> bool {
+        let is_behind = |state: &mut State| state.is_ahead && !state.is_idle() && !state.closed;
+        let waited = (self.idle).wait_timeout_while(self.lock(), timeout, is_behind);
+        !is_behind(&mut waited.unwrap_or_else(PoisonError::into_inner).0)
+    }
+
     /// Wakes both sides, then waits for the driver's thread to end.
     pub fn close(&self) {
         self.update(|state| state.closed = true);
         drop(
-            self.changed
+            self.idle
                 .wait_timeout_while(self.lock(), FLUSH_TIMEOUT, |state| !state.sender_dropped),
         );
     }
@@ -83,7 +133,7 @@ impl Channel {
 pub struct Sender(pub Arc<Channel>);
 
 impl Sender {
-    /// Waits until the event was handled. Returns false if it was not.
+    /// Waits until the event was handled. Returns false if it may not have been.
     pub fn send<const N: usize>(&self, name: &'static CStr, arguments: [Vec<u8>; N]) -> bool {
         self.send_values(name, arguments.into_iter().enumerate())
     }
@@ -94,17 +144,35 @@ impl Sender {
         name: &'static CStr,
         values: impl Iterator<Item = (usize, Vec<u8>)>,
     ) -> bool {
-        let event = Event {
-            name,
-            values: values.collect(),
-        };
-        self.0
-            .update(|state| (state.pending, state.unfinished) = (Some(event), true));
+        self.push(name, values.collect());
+
         let current = thread::current().id();
-        !self
-            .0
-            .wait(|state| !state.unfinished || state.starting.contains(&current))
-            .unfinished
+        let is_over = |state: &State| state.is_idle() || state.starting.contains(&current);
+        let mut state = self.0.wait(&self.0.idle, is_over);
+        // Once events are discarded, all later ones must be too.
+        state.is_ahead = state.discards();
+        state.is_idle() && !state.is_ahead
+    }
+
+    /// Waits only if many events are unread.
+    pub fn send_ahead(&self, name: &'static CStr, argument: Vec<u8>) {
+        let mut state = self.0.lock();
+        state.is_ahead = true;
+        let is_full = state.pending.len() >= MOST_AHEAD;
+        drop(state);
+
+        if is_full {
+            drop(self.0.wait(&self.0.idle, State::is_idle));
+        }
+        self.push(name, vec![(0, argument)]);
+    }
+
+    fn push(&self, name: &'static CStr, values: Vec<(usize, Vec<u8>)>) {
+        self.0.update(|state| {
+            if !state.discards() {
+                state.pending.push_back(Event { name, values });
+            }
+        });
     }
 }
 
@@ -123,6 +191,7 @@ pub struct Delivery {
 impl Drop for Delivery {
     fn drop(&mut self) {
         // After a close, the event counts as not handled.
-        self.channel.update(|state| state.unfinished = state.closed);
+        self.channel
+            .update(|state| state.is_handling = state.closed);
     }
 }

@@ -49,6 +49,11 @@ impl Handle {
             "start" => self.events.while_starting(forward),
             "join" => Ok(self.join(arguments.optional(0, Arguments::number)?)),
             "close" => Ok(self.close()),
+            "stop" | "abort" => forward().inspect(|status| {
+                if *status != Status::DriverNotStarted {
+                    self.events.end();
+                }
+            }),
             _ => forward(),
         }
     }
@@ -65,10 +70,14 @@ impl Handle {
             let Some(driver) = self.driver().clone() else {
                 return Status::DriverAborted;
             };
-            let status =
-                driver.join_for(timeout.saturating_sub(started.elapsed()).min(JOIN_INTERVAL));
-            if status != Status::DriverRunning || started.elapsed() >= timeout {
+            let rest = || timeout.saturating_sub(started.elapsed()).min(JOIN_INTERVAL);
+            let status = driver.join_for(rest());
+            // The callback that has stopped the driver may still run.
+            if status != Status::DriverRunning && self.events.catch_up(rest()) {
                 return status;
+            }
+            if started.elapsed() >= timeout {
+                return Status::DriverRunning;
             }
         }
     }

@@ -92,7 +92,10 @@ impl Scheduler for Sender {
     }
 
     fn status_update(&mut self, driver: &Driver, status: TaskStatus) {
-        if !self.send(c"statusUpdate", [status.encode_to_vec()]) {
+        if status.uuid.is_none() {
+            // It is not acknowledged, and a reconciliation has thousands of them.
+            self.send_ahead(c"statusUpdate", status.encode_to_vec());
+        } else if !self.send(c"statusUpdate", [status.encode_to_vec()]) {
             // Prevents the implicit acknowledgement of an update that nobody handled.
             driver.abort();
         }
