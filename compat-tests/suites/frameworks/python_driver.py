@@ -101,6 +101,37 @@ def test_reconciled_updates_come_in_order_and_none_follows_the_end(start, last, 
     stderr_of(start(code))
 
 
+@pytest.mark.ours_only("Apache's driver sends a call after all messages that have arrived")
+def test_a_call_does_not_wait_for_slow_callbacks_of_reconciled_updates(start, master):
+    stderr_of(start("""
+        try:
+            from urllib.request import urlopen
+        except ImportError:
+            from urllib2 import urlopen
+        import json
+        def kills():
+            metrics = json.load(urlopen("http://%s/metrics/snapshot" % master))
+            return metrics["master/messages_kill_task"]
+        class Slow(Base):
+            count, before = 0, kills()
+            def statusUpdate(self, driver, status):
+                self.count += 1
+                time.sleep(0.01)
+                if self.count == 2:
+                    driver.killTask(pb.TaskID(value="t"))
+                if self.count == 3:
+                    deadline = time.time() + 60
+                    while kills() == self.before:
+                        assert time.time() < deadline, "the KILL waits for this callback"
+                        time.sleep(0.05)
+                    driver.stop()
+        driver = connected(Slow())
+        ids = [pb.TaskID(value=str(number)) for number in range(100)]
+        driver.reconcileTasks([pb.TaskStatus(task_id=one, state=pb.TASK_RUNNING) for one in ids])
+        assert driver.join() == pb.DRIVER_STOPPED
+    """))
+
+
 def test_sys_exit_in_a_callback_ends_the_process(start):
     stderr_of(start("""
         class Exiting(Base):

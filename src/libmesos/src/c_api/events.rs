@@ -3,18 +3,22 @@
 //! This preserves the rules of direct callbacks: they run one at a time, none begins after a stop
 //! or an abort, and a status update is acknowledged only after it was handled. The driver therefore
 //! waits until each event is freed. It only runs ahead of updates that are not acknowledged,
-//! because waking two threads costs more than such a callback.
+//! and only while their callbacks are so quick that waking two threads costs more.
 
 use std::collections::VecDeque;
 use std::ffi::CStr;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, ThreadId};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The longest wait for a closed driver to send its last messages.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
 /// The scheduler's calls are not sent while the driver waits for this many callbacks.
-const MOST_AHEAD: usize = 64;
+const MOST_AHEAD: usize = 32;
+/// After a longer callback, the driver waits for each one, so that a KILL leaves in between.
+const QUICK: Duration = Duration::from_millis(1);
+
+pub const STATUS_UPDATE: &CStr = c"statusUpdate";
 
 /// A callback's name, and its arguments by position.
 pub struct Event {
@@ -29,6 +33,8 @@ struct State {
     is_handling: bool,
     /// The driver has not waited for its latest event, or is waiting for the one behind that.
     is_ahead: bool,
+    /// The latest callback was a quick one for an update.
+    is_quick: bool,
     /// The program has stopped or aborted the driver.
     ended: bool,
     /// Threads inside `start`, which report a failure without waiting: nobody may be reading yet.
@@ -99,6 +105,7 @@ impl Channel {
         Some(Delivery {
             event,
             channel: self.clone(),
+            began: Instant::now(),
         })
     }
 
@@ -154,17 +161,22 @@ impl Sender {
         state.is_idle() && !state.is_ahead
     }
 
-    /// Waits only if many events are unread.
-    pub fn send_ahead(&self, name: &'static CStr, argument: Vec<u8>) {
+    /// Passes on an update that nobody acknowledges, and may return before it is handled.
+    pub fn send_ahead(&self, status: Vec<u8>) {
         let mut state = self.0.lock();
         state.is_ahead = true;
-        let is_full = state.pending.len() >= MOST_AHEAD;
+        let must_wait = !state.is_quick || state.pending.len() >= MOST_AHEAD;
         drop(state);
 
-        if is_full {
+        self.push(STATUS_UPDATE, vec![(0, status)]);
+        if must_wait {
             drop(self.0.wait(&self.0.idle, State::is_idle));
         }
-        self.push(name, vec![(0, argument)]);
+    }
+
+    /// The driver has aborted itself, so the calls of those callbacks would fail.
+    pub fn discard_unread(&self) {
+        self.0.update(|state| state.pending.clear());
     }
 
     fn push(&self, name: &'static CStr, values: Vec<(usize, Vec<u8>)>) {
@@ -186,12 +198,14 @@ impl Drop for Sender {
 pub struct Delivery {
     pub event: Event,
     channel: Arc<Channel>,
+    began: Instant,
 }
 
 impl Drop for Delivery {
     fn drop(&mut self) {
+        let is_quick = self.event.name == STATUS_UPDATE && self.began.elapsed() < QUICK;
         // After a close, the event counts as not handled.
         self.channel
-            .update(|state| state.is_handling = state.closed);
+            .update(|state| (state.is_handling, state.is_quick) = (state.closed, is_quick));
     }
 }

@@ -11,7 +11,7 @@ use scheduler::v0::core::Options;
 use scheduler::v0::{Driver, Scheduler};
 
 use super::arguments::{Arguments, Error};
-use super::events::Sender;
+use super::events::{STATUS_UPDATE, Sender};
 use super::handle::Methods;
 use crate::roles::for_roles;
 
@@ -94,8 +94,8 @@ impl Scheduler for Sender {
     fn status_update(&mut self, driver: &Driver, status: TaskStatus) {
         if status.uuid.is_none() {
             // It is not acknowledged, and a reconciliation has thousands of them.
-            self.send_ahead(c"statusUpdate", status.encode_to_vec());
-        } else if !self.send(c"statusUpdate", [status.encode_to_vec()]) {
+            self.send_ahead(status.encode_to_vec());
+        } else if !self.send(STATUS_UPDATE, [status.encode_to_vec()]) {
             // Prevents the implicit acknowledgement of an update that nobody handled.
             driver.abort();
         }
@@ -117,6 +117,7 @@ impl Scheduler for Sender {
     }
 
     fn error(&mut self, _: &Driver, message: &str) {
+        self.discard_unread();
         self.send(c"error", [message.into()]);
     }
 }

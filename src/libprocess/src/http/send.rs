@@ -19,8 +19,8 @@ use super::{Body, Parts, Response};
 const GZIP_MINIMUM: usize = 1024;
 
 /// Bytes of a file that are read at once, and pieces that wait for the client.
-const FILE_PIECE: usize = 1024 * 1024;
-const FILE_PIECES: usize = 1;
+const FILE_PIECE: usize = 256 * 1024;
+const FILE_PIECES: usize = 2;
 
 /// A body in the shape that hyper asks for.
 pub(crate) enum Sent {
