@@ -12,7 +12,7 @@ SETTINGS = {
     "BENCH_FILES": "200",
     "BENCH_IDLE_PERIODS": "1",
     "BENCH_IN_FLIGHT": "5",
-    "BENCH_LAUNCHES": "10",
+    "BENCH_LAUNCHES": "20",
     "BENCH_NEIGHBORS": "2,4",
     "BENCH_OUTPUT_MB": "1",
     "BENCH_REGISTRY": "1,20",
