@@ -63,6 +63,8 @@ stout::flag_groups! {
 /// How long the start waits for an agent to register.
 const REGISTRATION: std::time::Duration = std::time::Duration::from_secs(30);
 
+/// How long the program waits for blocking calls before it touches the work directory.
+const LAST_WRITES: std::time::Duration = std::time::Duration::from_secs(2);
 /// How long a temporary cluster waits for its tasks to end.
 const SHUTDOWN: std::time::Duration = std::time::Duration::from_secs(120);
 
@@ -170,7 +172,12 @@ fn run_in_work_dir(
         .enable_all()
         .build()?;
     let ended = runtime.block_on(run(flags, environment, logging));
-    runtime.shutdown_background();
+    // A write that is under way would leave files in a directory that is then removed or moved.
+    if flags.temporary || ended.is_err() {
+        runtime.shutdown_timeout(LAST_WRITES);
+    } else {
+        runtime.shutdown_background();
+    }
     if let Err(
         failure @ (LocalError::MasterStart(_)
         | LocalError::AgentStart(_)
