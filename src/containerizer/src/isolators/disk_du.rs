@@ -36,8 +36,6 @@ struct Quota {
     stale_at: Instant,
     /// How long its last measurement took.
     took: Duration,
-    /// Whether its last two measurements had the same result.
-    is_steady: bool,
 }
 
 impl Quota {
@@ -147,7 +145,7 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
     quota.took = start.elapsed();
     quota.stale_at = start + quota.took * rounds::REST_FACTOR;
     let Ok(usage) = used else { return };
-    quota.is_steady = quota.used.replace(usage.total) == Some(usage.total);
+    quota.used = Some(usage.total);
     let used = if shared.enforces_all_images { usage.total } else { usage.without_other_images };
     let limit = quota.limit();
     if enforce && used > limit && !quota.is_mount() {
@@ -249,14 +247,7 @@ impl Isolator for DiskDu {
         let now = quotas(update.directory, update.resources).into_iter().map(|(path, resources)| {
             let quota = match before.remove(&path) {
                 Some(known) => Quota { resources, ..known },
-                None => Quota {
-                    resources,
-                    used: None,
-                    queued: Instant::now(),
-                    stale_at: Instant::now(),
-                    took: Duration::ZERO,
-                    is_steady: false,
-                },
+                None => Quota { resources, used: None, queued: Instant::now(), stale_at: Instant::now(), took: Duration::ZERO },
             };
             (path, quota)
         });

@@ -16,10 +16,6 @@ const BUDGET: Duration = Duration::from_millis(300);
 /// A path is not refreshed until this multiple of its last measurement's duration has passed.
 pub(super) const REST_FACTOR: u32 = 50;
 
-/// A path whose size has not changed is refreshed in only one of this many rounds. Each measurement
-/// starts a process, which is most of what an idle task costs.
-const STEADY_ROUNDS: u64 = 4;
-
 /// Which measurements kill a container that exceeds its quota.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Enforcement {
@@ -33,12 +29,9 @@ pub enum Enforcement {
 
 type Target = (ContainerId, PathBuf, Disks);
 
+/// The measurements that outlasted their round. Each disconnects its channel when it ends.
 #[derive(Default)]
-struct Rounds {
-    /// The measurements that outlasted their round. Each disconnects its channel when it ends.
-    running: HashMap<Disks, mpsc::Receiver<()>>,
-    count: u64,
-}
+struct Rounds(HashMap<Disks, mpsc::Receiver<()>>);
 
 /// Runs until the isolator is gone.
 pub(super) fn run(shared: &Weak<Shared>, interval: Duration, enforcement: Enforcement) {
@@ -51,8 +44,7 @@ pub(super) fn run(shared: &Weak<Shared>, interval: Duration, enforcement: Enforc
 
 impl Rounds {
     fn round(&mut self, shared: &Arc<Shared>, budget: Duration, enforcement: Enforcement) {
-        self.count += 1;
-        self.running
+        self.0
             .retain(|_, running| running.try_recv() == Err(mpsc::TryRecvError::Empty));
         let start = Instant::now();
         let Some(first) = self
@@ -70,13 +62,9 @@ impl Rounds {
             quota.queued = start;
         }
         self.measure(shared, first, enforcement != Enforcement::Off, budget);
-        let skips_steady =
-            enforcement != Enforcement::Fast && !self.count.is_multiple_of(STEADY_ROUNDS);
+        // A long measurement would delay the next one that enforces.
         let stale_at = |quota: &Quota| {
-            // A long measurement would delay the next one that enforces.
-            let is_too_long = enforcement == Enforcement::InTurn && quota.took > budget;
-            let rests = skips_steady && quota.is_steady;
-            (!is_too_long && !rests).then_some(quota.stale_at)
+            (enforcement != Enforcement::InTurn || quota.took <= budget).then_some(quota.stale_at)
         };
         for target in self.waiting(shared, start, stale_at) {
             let Some(left) = budget.checked_sub(start.elapsed()) else {
@@ -104,7 +92,7 @@ impl Rounds {
             }));
         }
         found.retain(|(time, (.., disks))| {
-            time.is_some_and(|time| time <= now) && !self.running.contains_key(disks)
+            time.is_some_and(|time| time <= now) && !self.0.contains_key(disks)
         });
         found.sort_unstable();
         found.into_iter().map(|(_, target)| target).collect()
@@ -128,7 +116,7 @@ impl Rounds {
         if let Err(error) = thread {
             tracing::error!("Failed to start a thread for checking disk usage: {error}");
         } else if running.recv_timeout(budget) == Err(mpsc::RecvTimeoutError::Timeout) {
-            self.running.insert(disks, running);
+            self.0.insert(disks, running);
         }
     }
 }
@@ -141,35 +129,6 @@ mod tests {
     use super::super::tests::update;
     use super::*;
     use crate::isolator::Isolator;
-
-    /// How many of three idle sandboxes each of eight rounds measures.
-    fn measurements(enforcement: Enforcement) -> [usize; 8] {
-        let sandbox = tempfile::tempdir().unwrap();
-        let resources = Resources::parse("disk:1", "*").unwrap();
-        let (isolator, mut rounds) = (DiskDu(Arc::default()), Rounds::default());
-        for id in ["a", "b", "c"].map(ContainerId::top_level) {
-            let update = update(sandbox.path(), &resources);
-            isolator.update(&id, &update).unwrap();
-        }
-
-        [(); 8].map(|()| {
-            rounds.round(&isolator.0, Duration::MAX, enforcement);
-            let mut containers = isolator.0.containers();
-            let quotas = containers.values_mut();
-            let mut count = 0;
-            for quota in quotas.flat_map(|one| one.paths.values_mut()) {
-                count += usize::from(!std::mem::take(&mut quota.took).is_zero());
-                quota.stale_at = Instant::now();
-            }
-            count
-        })
-    }
-
-    #[test]
-    fn an_unchanged_path_rests_unless_every_measurement_enforces() {
-        assert_eq!(measurements(Enforcement::InTurn), [3, 3, 1, 3, 1, 1, 1, 3]);
-        assert_eq!(measurements(Enforcement::Fast), [3; 8]);
-    }
 
     #[test]
     fn a_round_measures_within_its_budget_and_enforces_in_turn() {
