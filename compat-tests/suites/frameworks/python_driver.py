@@ -132,6 +132,29 @@ def test_a_call_does_not_wait_for_slow_callbacks_of_reconciled_updates(start, ma
     """))
 
 
+def test_a_takeover_aborts_the_driver_only_after_the_earlier_callbacks(start):
+    stderr_of(start("""
+        class Replaced(Base):
+            answers, errors = [], []
+            def statusUpdate(self, driver, status):
+                if len(self.answers) == 1:
+                    self.successor = MesosSchedulerDriver(Base(), info, master)
+                    self.successor.start()
+                time.sleep(0.02)
+                self.answers.append(driver.reviveOffers())
+            def error(self, driver, message):
+                self.errors.append(message)
+        scheduler = Replaced()
+        driver = connected(scheduler)
+        ids = [pb.TaskID(value=str(number)) for number in range(30)]
+        driver.reconcileTasks([pb.TaskStatus(task_id=one, state=pb.TASK_RUNNING) for one in ids])
+        assert driver.join() == pb.DRIVER_ABORTED
+        assert set(scheduler.answers) == {pb.DRIVER_RUNNING}, scheduler.answers
+        assert scheduler.errors == ["Framework failed over"], scheduler.errors
+        scheduler.successor.stop()
+    """))
+
+
 def test_sys_exit_in_a_callback_ends_the_process(start):
     stderr_of(start("""
         class Exiting(Base):
